@@ -87,6 +87,8 @@ ht_err hti_cluster_new(ht_node *node,
     pthread_mutex_init(&c->mirror_lock, NULL);
     TAILQ_INIT(&c->mirrored);
     TAILQ_INIT(&c->links);
+    TAILQ_INIT(&c->peer_index.unlinked);
+    hti_index_init(&c->index);
     TAILQ_INIT(&c->dials);
     TAILQ_INIT(&c->done);
     c->node = node;
@@ -249,6 +251,7 @@ static void pin(struct hti_cluster *c, const struct hti_target *target)
     if (peer != NULL) {
         peer->configured = true;
         peer->hardtack = true;
+        hti_peer_reindex(c, peer);
     }
 }
 
@@ -356,6 +359,9 @@ static void part(struct hti_cluster *c, const struct hti_link *link)
 
     if (slot != NULL) {
         slot->left_at = ++c->next_order;
+    }
+    if (slot != NULL && slot->peer != NULL) {
+        hti_peer_reindex(c, slot->peer); /* The link may have just ended. */
     }
 }
 

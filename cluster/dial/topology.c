@@ -62,46 +62,25 @@ struct entry {
     Hardtack__Wire__NodeFlags flags;
 };
 
-/* Whether the asker should learn about this link's node: it is not hidden, can
- * be dialled, and is not the asker itself. */
-static bool is_listed(const struct hti_link *link, const struct hti_link *asker)
-{
-    return link->peer != NULL && !link->hidden && !link->admin &&
-           link->connection_string[0] != '\0' &&
-           !hti_address_is_closed(link->connection_string) &&
-           strcmp(link->name, asker->name) != 0 &&
-           strcmp(link->connection_string, asker->connection_string) != 0;
-}
-
-static size_t count_listed(struct hti_cluster *c, const struct hti_link *asker)
-{
-    const struct hti_link *link;
-    size_t count = 0;
-
-    TAILQ_FOREACH (link, &c->links, entry) {
-        count += is_listed(link, asker);
-    }
-    return count;
-}
-
+/* Lists the nodes that can be dialled, except the asker itself. */
 static struct entry *
 list(struct hti_cluster *c, const struct hti_link *asker, size_t *ret_count)
 {
-    const struct hti_link *link;
+    const struct hti_index_entry *at;
     struct entry *entries;
-    size_t n = 0, count;
+    size_t n = 0;
 
     pthread_mutex_lock(&c->lock);
-    count = count_listed(c, asker);
-    entries = calloc(count + 1, sizeof *entries);
-    if (entries != NULL) {
-        TAILQ_FOREACH (link, &c->links, entry) {
-            if (is_listed(link, asker)) {
-                memcpy(entries[n].name, link->name, sizeof link->name);
-                memcpy(entries[n].connection_string, link->connection_string,
-                       sizeof link->connection_string);
-                n++;
-            }
+    entries = calloc(c->index.counts[HTI_LINKS_DIALABLE] + 1, sizeof *entries);
+    TAILQ_FOREACH (at, &c->index.sets[HTI_LINKS_DIALABLE], entry) {
+        const struct hti_link *link = at->link;
+
+        if (entries != NULL && strcmp(link->name, asker->name) != 0 &&
+            strcmp(link->connection_string, asker->connection_string) != 0) {
+            memcpy(entries[n].name, link->name, sizeof link->name);
+            memcpy(entries[n].connection_string, link->connection_string,
+                   sizeof link->connection_string);
+            n++;
         }
     }
     hti_cluster_unlock(c);
@@ -363,7 +342,8 @@ void hti_topology_learn(struct hti_link *link,
     struct known *known = NULL;
     bool more;
 
-    if (!c->config.transitive || link->has_role) {
+    /* know_all() walks all links, and the answer of each device is empty. */
+    if (!c->config.transitive || link->has_role || m->n_sessions == 0) {
         return;
     }
     pthread_mutex_lock(&c->lock);

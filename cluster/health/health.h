@@ -18,6 +18,8 @@ void hti_port_check_joined(struct hti_link *link, const char *address);
  * Returns the time of the next check, or next_ms if that is earlier. */
 uint64_t
 hti_ports_check(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms);
+/* Returns the link whose check has this dial_id, or NULL. */
+struct hti_link *hti_port_check_link(struct hti_cluster *c, uint64_t dial_id);
 /* Records the result of the check with this dial_id, if there is one. */
 void hti_port_checked(struct hti_cluster *c, uint64_t dial_id, bool is_open);
 

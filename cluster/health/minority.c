@@ -4,17 +4,19 @@
  * here means this node and the nodes that it was connected to within the last
  * hour, except those that announced that they were leaving, and visitors
  * (cluster.h) that have ended in order. */
+#include "base/data/container.h"
 #include "cluster/state/state.h"
 
 #define KNOWN_MS 3600000u
 
-static bool is_lost(const struct hti_peer *peer, uint64_t now_ms)
+static void forget_long_lost(struct hti_cluster *c, uint64_t now_ms)
 {
-    bool left =
-        peer->slot == NULL || peer->slot->left_at != 0 || peer->has_gone;
+    struct hti_deadline *oldest;
 
-    return peer->hardtack && TAILQ_EMPTY(&peer->links) && !left &&
-           peer->lost_ms != 0 && now_ms - peer->lost_ms < KNOWN_MS;
+    while ((oldest = c->peer_index.lost) != NULL &&
+           now_ms - oldest->at >= KNOWN_MS) {
+        hti_peer_unmiss(c, HTI_CONTAINER(oldest, struct hti_peer, lost));
+    }
 }
 
 void hti_cluster_each_lost(struct hti_cluster *c,
@@ -27,9 +29,10 @@ void hti_cluster_each_lost(struct hti_cluster *c,
 
     pthread_mutex_lock(&c->lock);
     now_ms = ht_now_ms(c->node);
+    forget_long_lost(c, now_ms);
     for (const struct hti_peer *peer = c->peers; peer != NULL;
          peer = peer->hh.next) {
-        if (is_lost(peer, now_ms)) {
+        if (hti_deadline_is_armed(&peer->lost)) {
             fn(peer->name, now_ms - peer->lost_ms, arg);
         }
     }
@@ -51,20 +54,9 @@ bool hti_cluster_is_visitor(struct hti_cluster *c, const char *name)
 
 static void count(struct hti_cluster *c, struct hti_company *ret)
 {
-    uint64_t now_ms = ht_now_ms(c->node);
-    const struct hti_peer *peer, *next;
-
-    *ret = (struct hti_company){.known = 1, .connected = 1};
-    HASH_ITER(hh, c->peers, peer, next)
-    {
-        bool connected = !TAILQ_EMPTY(&peer->links);
-
-        if (!peer->hardtack) {
-            continue;
-        }
-        ret->connected += connected;
-        ret->known += connected || is_lost(peer, now_ms);
-    }
+    forget_long_lost(c, ht_now_ms(c->node));
+    ret->connected = 1 + c->peer_index.connected_count;
+    ret->known = ret->connected + c->peer_index.lost_count;
     ret->minority = !c->config.hidden && 2 * ret->connected < ret->known;
 }
 

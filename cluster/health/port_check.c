@@ -15,7 +15,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/data/container.h"
 #include "cluster/health/health.h"
+
+/* The dial id of a check has this bit, which other dial ids never reach.  Its
+ * lowest bits are the index of the link's slot. */
+#define CHECK_BIT (UINT64_C(1) << 63)
 
 /* The length of "host:" in "host:port"; 0: it has another form. */
 static size_t host_len(const char *address)
@@ -60,8 +65,10 @@ static uint64_t due_ms(const struct hti_link *link)
 static void check(struct hti_cluster *c, struct hti_link *link)
 {
     char address[2 * HTI_NAME_BUF];
-    uint64_t id = link->port_dial = ++c->next_dial;
+    uint64_t id = CHECK_BIT | (++c->next_dial * HTI_SLOTS_MAX +
+                               link->handle % HTI_SLOTS_MAX);
 
+    link->port_dial = id;
     snprintf(address, sizeof address, "%.*s%s", (int)host_len(link->address),
              link->address,
              link->connection_string + host_len(link->connection_string));
@@ -74,18 +81,30 @@ static void check(struct hti_cluster *c, struct hti_link *link)
 uint64_t
 hti_ports_check(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms)
 {
-    struct hti_link *link = TAILQ_FIRST(&c->links);
+    struct hti_deadline **heap = &c->index.port_checks, *first;
 
-    while (link != NULL) {
-        if (due_ms(link) <= now_ms) {
+    while ((first = *heap) != NULL && first->at <= now_ms) {
+        struct hti_link *link =
+            HTI_CONTAINER(first, struct hti_link, index.port_check);
+        uint64_t at_ms = due_ms(link);
+
+        hti_heap_remove(heap, first);
+        if (at_ms <= now_ms) {
             check(c, link);
-            link = TAILQ_FIRST(&c->links); /* the list may have changed */
-        } else {
-            next_ms = due_ms(link) < next_ms ? due_ms(link) : next_ms;
-            link = TAILQ_NEXT(link, entry);
+        } else if (at_ms != UINT64_MAX) {
+            hti_heap_add(heap, first, at_ms);
         }
     }
-    return next_ms;
+    return first != NULL && first->at < next_ms ? first->at : next_ms;
+}
+
+struct hti_link *hti_port_check_link(struct hti_cluster *c, uint64_t dial_id)
+{
+    struct hti_link *link =
+        hti_slots_link_at(&c->slots, (uint32_t)(dial_id % HTI_SLOTS_MAX));
+
+    return link != NULL && dial_id != 0 && link->port_dial == dial_id ? link
+                                                                      : NULL;
 }
 
 /* A dying process may close its port after its connections.  So the check is
@@ -97,16 +116,15 @@ static void checked(struct hti_link *link, bool is_open, uint64_t now_ms)
     if (link->port == HTI_PORT_UNTRIED) {
         link->port = is_open ? HTI_PORT_OPEN : HTI_PORT_UNKNOWN;
     }
+    hti_link_reindex(link);
 }
 
 void hti_port_checked(struct hti_cluster *c, uint64_t dial_id, bool is_open)
 {
-    struct hti_link *link;
+    struct hti_link *link = hti_port_check_link(c, dial_id);
 
-    TAILQ_FOREACH (link, &c->links, entry) {
-        if (dial_id != 0 && link->port_dial == dial_id) {
-            checked(link, is_open, ht_now_ms(c->node));
-        }
+    if (link != NULL) {
+        checked(link, is_open, ht_now_ms(c->node));
     }
 }
 

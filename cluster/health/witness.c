@@ -12,19 +12,6 @@
 
 #include "cluster/health/health.h"
 
-/* Clients and nodes with a role's cookie neither ask nor are asked. */
-static bool is_member(const struct hti_link *link)
-{
-    return (link->capabilities & HTI_CAP_MEMBERS) != 0 && !link->hidden &&
-           !link->has_role;
-}
-
-static bool can_answer(const struct hti_link *link)
-{
-    return link != NULL && link->is_ready && !link->is_broken &&
-           is_member(link);
-}
-
 /* NULL: that node is no witness of the link. */
 static struct hti_witness *witness_of(struct hti_link *link, uint64_t node)
 {
@@ -38,24 +25,35 @@ static struct hti_witness *witness_of(struct hti_link *link, uint64_t node)
 
 /* ---- asking ------------------------------------------------------------- */
 
-/* Keeps a witness that can answer, or else draws another if there is one. */
+/* Keeps a witness that can answer, or else takes another if there is one.  The
+ * peers take turns, so that the questions about many links are spread. */
 static void choose(struct hti_link *broken, struct hti_witness *witness)
 {
     struct hti_cluster *c = broken->cluster;
     const struct hti_node_slot *slot = hti_slots_get(&c->slots, witness->node);
-    const struct hti_link *link;
-    unsigned count = 0;
+    const struct hti_index_entry *at;
 
-    if (slot != NULL && can_answer(slot->link)) {
+    if (slot != NULL && slot->link != NULL &&
+        slot->link->index.sets[HTI_LINKS_WITNESS].link != NULL) {
         return;
     }
-    TAILQ_FOREACH (link, &c->links, entry) {
-        if (can_answer(link) && witness_of(broken, link->handle) == NULL &&
-            hti_cluster_random(c) % ++count == 0) {
-            *witness = (struct hti_witness){.node = link->handle,
+    TAILQ_FOREACH (at, &c->index.sets[HTI_LINKS_WITNESS], entry) {
+        if (witness_of(broken, at->link->handle) == NULL) {
+            *witness = (struct hti_witness){.node = at->link->handle,
                                             .said = HTI_HISTORY_NO_ANSWER};
+            hti_link_requeue(at->link, HTI_LINKS_WITNESS);
+            return;
         }
     }
+}
+
+/* A node with a role is usually connected to one member only.  So a witness
+ * that has no connection to it is not asked again, or the outage of a fleet
+ * would flood the members with useless questions. */
+static bool is_worth_asking(const struct hti_link *broken,
+                            const struct hti_witness *witness)
+{
+    return !broken->has_role || witness->said != HTI_HISTORY_NOT_HEARD;
 }
 
 void hti_witnesses_ask(struct hti_link *link)
@@ -70,11 +68,12 @@ void hti_witnesses_ask(struct hti_link *link)
     ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_ASK;
     ext.ask = &ask;
     for (size_t i = 0; i < HTI_WITNESSES; i++) {
+        struct hti_witness *witness = &link->grace.witnesses[i];
         uint64_t node;
 
         pthread_mutex_lock(&c->lock);
-        choose(link, &link->grace.witnesses[i]);
-        node = link->grace.witnesses[i].node;
+        choose(link, witness);
+        node = is_worth_asking(link, witness) ? witness->node : 0;
         hti_cluster_unlock(c);
         if (node != 0) { /* if this fails, the witness does not answer */
             (void)hti_route_push(c, node, hti_frame_ext(&ext, HTI_PAIR_CONTROL),
@@ -99,7 +98,7 @@ void hti_witness_asked(struct hti_link *link, const Hardtack__Wire__Ask *m)
     struct hti_cluster *c = link->cluster;
     const struct hti_link *about;
 
-    if (!is_member(link) || m->instance.len != HTI_INSTANCE_BYTES) {
+    if (!hti_link_is_member(link) || m->instance.len != HTI_INSTANCE_BYTES) {
         return;
     }
     pthread_mutex_lock(&c->lock);

@@ -390,6 +390,7 @@ static void retire_slot(struct hti_cluster *c, struct hti_peer *peer)
         peer->replaced = peer->slot->incarnation;
         hti_slots_retire(&c->slots, peer->slot);
         peer->slot = NULL;
+        hti_peer_reindex(c, peer);
     }
 }
 
@@ -522,6 +523,8 @@ static ht_err attach(struct hti_cluster *c,
     }
     link->attached = true;
     link->sync_due = !hello->erlang;
+    hti_peer_reindex(c, peer);
+    hti_link_reindex(link);
     hti_dials_attached(c, link);
     return HT_OK;
 }
@@ -687,6 +690,7 @@ static void leave_tables(struct hti_cluster *c,
     TAILQ_REMOVE(&peer->links, link, peer_entry);
     link->peer = NULL;
     link->is_ready = link->is_broken = false;
+    hti_link_reindex(link);
     if (slot != NULL) {
         hti_slots_clear_route(slot, link);
         slot->link_generation = link->generation + 1;
@@ -701,6 +705,7 @@ static void leave_tables(struct hti_cluster *c,
     }
     if (TAILQ_EMPTY(&peer->links)) {
         peer->lost_ms = ht_now_ms(c->node);
+        hti_peer_reindex(c, peer);
         hti_dials_lost(c, link->name, err, text);
         hti_peer_forget(c, peer);
     }

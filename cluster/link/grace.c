@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/data/container.h"
 #include "cluster/dial/dial.h"
 #include "cluster/health/health.h"
 #include "cluster/link/link.h"
@@ -100,16 +101,9 @@ void hti_grace_timer_fired(struct hti_cluster *c,
 /* One silent link says nothing about whose fault it is. */
 static bool is_cut_off(const struct hti_cluster *c)
 {
-    const struct hti_link *link;
-    unsigned all = 0, silent = 0;
+    unsigned silent = c->index.counts[HTI_LINKS_SILENT];
 
-    TAILQ_FOREACH (link, &c->links, entry) {
-        if (link->peer != NULL && link->outlives && !link->has_role) {
-            all++;
-            silent += link->is_broken && link->grace.is_silent;
-        }
-    }
-    return silent > 1 && 2 * silent > all;
+    return silent > 1 && 2 * silent > c->index.counts[HTI_LINKS_RESUMABLE];
 }
 
 /* ---- what changes the grace --------------------------------------------- */
@@ -128,6 +122,7 @@ void hti_grace_begin(struct hti_link *link, uint64_t now_ms)
     g->ms += g->ms != HT_INFINITE ? distance_ms(link) : 0;
     g->until_ms = g->ms == HT_INFINITE ? UINT64_MAX : g->from_ms + g->ms;
     g->reason = 0;
+    g->ask_ms = g->ask_ms == UINT64_MAX ? now_ms : g->ask_ms; /* see attend() */
 }
 
 void hti_grace_expect(struct hti_link *link)
@@ -142,21 +137,30 @@ void hti_grace_expect(struct hti_link *link)
     }
 }
 
+static void note_refused(struct hti_link *link)
+{
+    if (link->is_broken) {
+        link->grace.is_refused = true;
+        hti_link_reindex(link);
+    }
+}
+
 void hti_cluster_dial_refused(struct hti_cluster *c, uint64_t dial_id)
 {
     const struct hti_dial *dial;
+    const struct hti_peer *peer;
     struct hti_link *link;
 
     pthread_mutex_lock(&c->lock);
+    link = hti_port_check_link(c, dial_id);
+    if (link != NULL && link->port == HTI_PORT_OPEN) {
+        note_refused(link);
+    }
     dial = hti_dial_by_id(c, dial_id);
-    TAILQ_FOREACH (link, &c->links, entry) {
-        bool was_there =
-            dial != NULL
-                ? dial->was_reached && strcmp(link->name, dial->peer_name) == 0
-                : link->port == HTI_PORT_OPEN && link->port_dial == dial_id;
-
-        if (was_there && link->is_broken) {
-            link->grace.is_refused = true;
+    if (dial != NULL && dial->was_reached &&
+        (peer = hti_peer_find(c, dial->peer_name)) != NULL) {
+        TAILQ_FOREACH (link, &peer->links, peer_entry) {
+            note_refused(link);
         }
     }
     hti_cluster_unlock(c);
@@ -238,6 +242,9 @@ static void attend(struct hti_link *link, uint64_t now_ms)
         why = explain(link, now_ms, text);
     }
     link->grace.ask_ms = now_ms + ask_every_ms(link);
+    if (link->grace.reason == HTI_HISTORY_CUT_OFF) {
+        link->grace.ask_ms = UINT64_MAX; /* No answer can lengthen its wait. */
+    }
     hti_cluster_unlock(c);
     if (why != HT_OK) {
         hti_link_detach(link, why, text);
@@ -254,26 +261,41 @@ static void attend(struct hti_link *link, uint64_t now_ms)
 /* Returns a reference; or NULL, and has set c->grace_due_ms. */
 static struct hti_link *next_due(struct hti_cluster *c, uint64_t now_ms)
 {
-    uint64_t next_ms = UINT64_MAX;
-    struct hti_link *link;
+    struct hti_deadline **heap = &c->index.graces, *first;
+    struct hti_link *due = NULL;
 
     pthread_mutex_lock(&c->lock);
-    TAILQ_FOREACH (link, &c->links, entry) {
-        if (link->is_broken) {
-            uint64_t end_ms = gives_up_ms(link, now_ms);
+    while (due == NULL && (first = *heap) != NULL && first->at <= now_ms) {
+        struct hti_link *link =
+            HTI_CONTAINER(first, struct hti_link, index.grace);
+        uint64_t at_ms = gives_up_ms(link, now_ms);
 
-            next_ms = MIN(next_ms, MIN(end_ms, link->grace.ask_ms));
-        }
-        if (next_ms <= now_ms) {
-            hti_link_ref(link);
-            break;
-        }
+        at_ms = MIN(at_ms, link->grace.ask_ms);
+        hti_heap_remove(heap, first);
+        hti_heap_add(heap, first, at_ms);
+        due = at_ms <= now_ms ? hti_link_ref(link) : NULL;
     }
-    if (link == NULL) {
-        c->grace_due_ms = next_ms;
+    if (due == NULL) {
+        c->grace_due_ms = *heap != NULL ? (*heap)->at : UINT64_MAX;
     }
     hti_cluster_unlock(c);
-    return link;
+    return due;
+}
+
+/* Makes the links due that were closed while they had no connection. */
+static void take_closed(struct hti_cluster *c)
+{
+    struct hti_link *link = atomic_exchange(&c->closed_links, NULL), *next;
+
+    for (; link != NULL; link = next) {
+        next = link->next_closed;
+        pthread_mutex_lock(&c->lock);
+        if (link->is_broken) {
+            hti_link_reindex(link);
+        }
+        hti_cluster_unlock(c);
+        hti_link_unref(link);
+    }
 }
 
 uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms)
@@ -281,6 +303,7 @@ uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms)
     struct hti_link *link;
 
     hti_grace_timer_fired(c, c->grace_due_ms, now_ms);
+    take_closed(c);
     while ((link = next_due(c, now_ms)) != NULL) {
         attend(link, now_ms);
         hti_link_unref(link);

@@ -201,6 +201,7 @@ static void check_ready(struct hti_link *link)
     link->since_ms = ht_now_ms(c->node);
     hti_dials_ready(c, link);
     hti_port_check_begin(link);
+    hti_link_reindex(link);
     hti_namesake_accepted(link);
     hti_cluster_unlock(c);
     hti_link_event(link, HT_NODE_READY, HT_OK, "");

@@ -259,6 +259,7 @@ void hti_link_broke(struct hti_link *link,
     was_broken = link->is_broken;
     hti_grace_begin(link, now_ms);
     link->is_broken = true;
+    hti_link_reindex(link);
     hti_dials_broken(c, link, had_progress);
     hti_cluster_unlock(c);
     if (!was_broken) {
@@ -289,6 +290,7 @@ void hti_link_mended(struct hti_link *link)
     pthread_mutex_lock(&c->lock);
     was_broken = link->is_broken;
     link->is_broken = false;
+    hti_link_reindex(link);
     link->initiated = link->writer->initiated;
     if (was_broken || link->mode != link->writer->mode) {
         link->mode = link->writer->mode;

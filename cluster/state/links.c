@@ -27,6 +27,18 @@ struct hti_link *hti_link_to(struct hti_cluster *c, uint64_t node)
     return link;
 }
 
+/* No connection will report the link's end, so hti_links_expire() ends it. */
+static void push_closed(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+    struct hti_link *top = atomic_load(&c->closed_links);
+
+    hti_link_ref(link);
+    do {
+        link->next_closed = top;
+    } while (!atomic_compare_exchange_weak(&c->closed_links, &top, link));
+}
+
 void hti_link_close(struct hti_link *link, ht_err why)
 {
     struct hti_cluster *c = link->cluster;
@@ -38,16 +50,19 @@ void hti_link_close(struct hti_link *link, ht_err why)
     }
     atomic_store(&link->is_closing, true);
     pthread_mutex_lock(&link->gate);
+    broken = TAILQ_EMPTY(&link->conns);
     if (link->close_why == HT_OK) {
         link->close_why = why;
+        if (broken && why != HT_OK && !link->detached) {
+            push_closed(link);
+        }
     }
-    broken = TAILQ_EMPTY(&link->conns);
     TAILQ_FOREACH (conn, &link->conns, entry) {
         conn->io->close(conn->io_arg, why);
     }
     pthread_mutex_unlock(&link->gate);
     if (broken) {
-        c->io->tick_at(c->io_arg, 0); /* hti_links_expire() ends it */
+        c->io->tick_at(c->io_arg, 0);
     }
 }
 
@@ -139,4 +154,10 @@ bool hti_link_is_visitor(const struct hti_link *link)
 {
     return link->hardtack && !link->initiated && !link->peer->configured &&
            hti_address_is_closed(link->connection_string);
+}
+
+bool hti_link_is_member(const struct hti_link *link)
+{
+    return (link->capabilities & HTI_CAP_MEMBERS) != 0 && !link->hidden &&
+           !link->has_role;
 }

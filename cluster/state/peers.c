@@ -19,31 +19,77 @@ struct hti_peer *hti_peer_find(struct hti_cluster *c, const char *name)
     return peer;
 }
 
+/* Whether the peer is missed: it has lost its link, and had neither announced
+ * that it leaves nor ended a visit in order. */
+static bool is_lost(const struct hti_peer *peer)
+{
+    bool left =
+        peer->slot == NULL || peer->slot->left_at != 0 || peer->has_gone;
+
+    return peer->hardtack && TAILQ_EMPTY(&peer->links) && !left &&
+           peer->lost_ms != 0;
+}
+
+void hti_peer_unmiss(struct hti_cluster *c, struct hti_peer *peer)
+{
+    if (hti_deadline_is_armed(&peer->lost)) {
+        hti_heap_remove(&c->peer_index.lost, &peer->lost);
+        c->peer_index.lost_count--;
+    }
+}
+
+void hti_peer_reindex(struct hti_cluster *c, struct hti_peer *peer)
+{
+    struct hti_peer_index *index = &c->peer_index;
+    bool is_unlinked = TAILQ_EMPTY(&peer->links);
+
+    if (is_unlinked && !peer->is_unlinked) {
+        TAILQ_INSERT_TAIL(&index->unlinked, peer, unlinked_entry);
+    } else if (!is_unlinked && peer->is_unlinked) {
+        TAILQ_REMOVE(&index->unlinked, peer, unlinked_entry);
+    }
+    peer->is_unlinked = is_unlinked;
+    index->connected_count -= peer->is_connected;
+    peer->is_connected = peer->hardtack && !is_unlinked;
+    index->connected_count += peer->is_connected;
+    hti_peer_unmiss(c, peer);
+    if (is_lost(peer)) {
+        hti_heap_add(&index->lost, &peer->lost, peer->lost_ms);
+        index->lost_count++;
+    }
+}
+
+/* The peer has no link. */
 static void peer_remove(struct hti_cluster *c, struct hti_peer *peer)
 {
     if (peer->slot != NULL) {
         hti_slots_retire(&c->slots, peer->slot);
     }
+    hti_peer_unmiss(c, peer);
+    TAILQ_REMOVE(&c->peer_index.unlinked, peer, unlinked_entry);
     HASH_DEL(c->peers, peer);
     free(peer);
 }
 
-/* Evicts the oldest entry that is not in use; the table keeps the order of
- * insertion.  A pinned name is evicted for a Hardtack node only: a ractor node
- * can make up any number of names, and could so free one and take it. */
-static bool evict_one(struct hti_cluster *c, bool for_hardtack)
+/* Returns the entry that has not been in use for the longest time, or NULL.  A
+ * pinned name is evicted for a Hardtack node only: a ractor node can make up
+ * any number of names, and could so free one and take it. */
+static struct hti_peer *evictable(struct hti_cluster *c, bool for_hardtack)
 {
-    struct hti_peer *peer, *next;
+    struct hti_peer *peer;
 
-    HASH_ITER(hh, c->peers, peer, next)
-    {
-        if (TAILQ_EMPTY(&peer->links) && !peer->configured &&
-            (for_hardtack || !peer->hardtack)) {
-            peer_remove(c, peer);
-            return true;
+    TAILQ_FOREACH (peer, &c->peer_index.unlinked, unlinked_entry) {
+        if (!peer->configured && (for_hardtack || !peer->hardtack)) {
+            break;
         }
     }
-    return false;
+    return peer;
+}
+
+bool hti_peers_have_room(struct hti_cluster *c, bool hardtack)
+{
+    return HASH_COUNT(c->peers) < HTI_PEERS_MAX ||
+           evictable(c, hardtack) != NULL;
 }
 
 struct hti_peer *
@@ -54,8 +100,12 @@ hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack)
     if (peer != NULL) {
         return peer;
     }
-    if (HASH_COUNT(c->peers) >= HTI_PEERS_MAX && !evict_one(c, hardtack)) {
-        return NULL;
+    if (HASH_COUNT(c->peers) >= HTI_PEERS_MAX) {
+        peer = evictable(c, hardtack);
+        if (peer == NULL) {
+            return NULL;
+        }
+        peer_remove(c, peer);
     }
     peer = calloc(1, sizeof *peer);
     if (peer == NULL) {
@@ -70,6 +120,7 @@ hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack)
         free(peer);
         return NULL;
     }
+    hti_peer_reindex(c, peer);
     return peer;
 }
 

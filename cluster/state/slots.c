@@ -147,6 +147,13 @@ void hti_slots_retire(struct hti_slots *slots, struct hti_node_slot *slot)
     slots->free = slot;
 }
 
+struct hti_link *hti_slots_link_at(struct hti_slots *slots, uint32_t index)
+{
+    const struct hti_node_slot *slot = slot_at(slots, index);
+
+    return slot != NULL ? slot->link : NULL;
+}
+
 struct hti_node_slot *hti_slots_get(struct hti_slots *slots, uint64_t handle)
 {
     struct hti_node_slot *slot = slot_at(slots, handle);

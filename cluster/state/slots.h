@@ -117,6 +117,8 @@ struct hti_node_slot *hti_slots_take(struct hti_slots *slots,
 /* The incarnation has ended: its handle is invalid from now on.  Clear the
  * route first. */
 void hti_slots_retire(struct hti_slots *slots, struct hti_node_slot *slot);
+/* Returns the link of the slot with this index, or NULL if it has none. */
+struct hti_link *hti_slots_link_at(struct hti_slots *slots, uint32_t index);
 /* Returns NULL for a handle that is unknown or no longer valid. */
 struct hti_node_slot *hti_slots_get(struct hti_slots *slots, uint64_t handle);
 struct hti_node_slot *hti_slots_find(struct hti_slots *slots,

@@ -36,6 +36,7 @@
 #include "cluster/outbox/pace.h"
 #include "cluster/outbox/trip.h"
 #include "cluster/outbox/window.h"
+#include "cluster/state/index.h"
 #include "cluster/state/slots.h"
 
 #define HTI_PEERS_MAX   4096u /* by name */
@@ -136,7 +137,20 @@ struct hti_peer {
     uint8_t first_release[HTI_INSTANCE_BYTES];
     struct hti_peer_history history[HTI_PEER_HISTORY_MAX];
     unsigned history_count;
+    /* hti_peer_reindex() keeps these; see struct hti_peer_index. */
+    bool is_connected, is_unlinked;
+    TAILQ_ENTRY(hti_peer) unlinked_entry;
+    struct hti_deadline lost;
     UT_hash_handle hh;
+};
+
+/* What is known of the peers without a walk over all of them. */
+struct hti_peer_index {
+    /* The peers without a link, in the order in which they lost it. */
+    TAILQ_HEAD(, hti_peer) unlinked;
+    /* The Hardtack nodes that have a link, and those that are missed. */
+    unsigned connected_count, lost_count;
+    struct hti_deadline *lost; /* the missed nodes, by their lost_ms */
 };
 
 /* ---- connections -------------------------------------------------------- */
@@ -274,6 +288,7 @@ struct hti_link {
 
     pthread_mutex_t gate;
     ht_err close_why;                /* the reason for closing it */
+    struct hti_link *next_closed;    /* see cluster->closed_links */
     struct hti_announced *announced; /* a ractor node's actors */
     struct hti_full *full;  /* the peer's actors whose mailboxes are full */
     uint64_t aside_bytes;   /* of frames that wait for them */
@@ -304,6 +319,9 @@ struct hti_link {
     struct hti_grace grace;  /* while it is broken */
     char name[HTI_NAME_BUF]; /* "" until known */
     char connection_string[HTI_NAME_BUF];
+    bool is_outdated;  /* it is to move, or moves, to a new connection */
+    uint64_t moved_ms; /* when its outdated connection was closed */
+    struct hti_link_index index;
 
     /* Under the mirror's lock. */
     TAILQ_ENTRY(hti_link) mirror_entry;
@@ -383,7 +401,12 @@ struct hti_cluster {
     uint64_t next_order, next_dial, last_connection_id;
     struct hti_slots slots;
     struct hti_peer *peers;
+    struct hti_peer_index peer_index;
     struct hti_link_list links;
+    struct hti_index index;
+    /* A stack of references to the links that were closed while they had no
+     * connection.  It needs no lock, because hti_link_close() may take none. */
+    _Atomic(struct hti_link *) closed_links;
     struct hti_cast_counts closed; /* casts of the links that are down */
     struct hti_dials dials;
     struct hti_waiters done; /* hti_cluster_unlock() calls them */
@@ -474,6 +497,9 @@ bool hti_address_is_closed(const char *connection_string);
 /* Returns whether the attached link leads to a visitor (cluster.h).  The caller
  * holds the cluster's lock. */
 bool hti_link_is_visitor(const struct hti_link *link);
+/* Returns whether the peer is a full member that knows of witnesses.  Clients
+ * and nodes with a role's cookie are not. */
+bool hti_link_is_member(const struct hti_link *link);
 
 /* ---- peers.c: the caller holds the cluster's lock ------------------------ */
 
@@ -483,6 +509,13 @@ struct hti_peer *hti_peer_find(struct hti_cluster *c, const char *name);
  * ractor node. */
 struct hti_peer *
 hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack);
+/* Returns whether hti_peer_get() would find room for a further peer. */
+bool hti_peers_have_room(struct hti_cluster *c, bool hardtack);
+/* Updates c->peer_index.  Call it after a change of the peer's links, slot or
+ * pin. */
+void hti_peer_reindex(struct hti_cluster *c, struct hti_peer *peer);
+/* Stops counting the peer as missed. */
+void hti_peer_unmiss(struct hti_cluster *c, struct hti_peer *peer);
 void hti_peer_forget(struct hti_cluster *c, struct hti_peer *peer);
 void hti_peers_fini(struct hti_cluster *c);
 
