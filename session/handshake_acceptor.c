@@ -30,6 +30,7 @@ static uint32_t status_code(ht_err why)
     return why == HT_EDUPLICATE                   ? HTI_STATUS_CODE_DUPLICATE
            : why == HT_EDENIED || why == HT_EAUTH ? HTI_STATUS_CODE_DENIED
            : why == HT_ESELF                      ? HTI_STATUS_CODE_OWN_NAME
+           : why == HT_EBUSY                      ? HTI_STATUS_CODE_FULL
                                                   : HTI_STATUS_CODE_OTHER;
 }
 
@@ -40,6 +41,7 @@ static ht_err send_status(struct hti_session *s, uint32_t number, ht_err why)
         HARDTACK__WIRE__AUTHENTICATION_MESSAGE__INIT;
     Hardtack__Wire__ServerStatus status = HARDTACK__WIRE__SERVER_STATUS__INIT;
     Hardtack__Wire__StatusText text = HARDTACK__WIRE__STATUS_TEXT__INIT;
+    char refusal[HTI_REFUSAL_BYTES];
 
     status.has_status = number != 0;
     status.status = number;
@@ -47,7 +49,7 @@ static ht_err send_status(struct hti_session *s, uint32_t number, ht_err why)
         const char *message =
             why == HT_EUNSUPPORTED
                 ? "your release is too old for this node; upgrade it"
-                : ht_strerror(why);
+                : hti_session_refusal(s, why, refusal);
 
         text.code = status_code(why);
         text.has_code = text.code != 0;
@@ -89,14 +91,15 @@ static ht_err send_challenge(struct hti_session *s)
 
 static ht_err refuse(struct hti_session *s, ht_err why)
 {
-    char label[HTI_QUOTE_BYTES];
+    char label[HTI_QUOTE_BYTES], refusal[HTI_REFUSAL_BYTES];
     ht_err err = send_status(s, HTI_STATUS_NOT_OK, why);
 
     if (err != HT_OK) {
         return err;
     }
     return hti_session_fail(s, why, "%s was refused: %s",
-                            hti_session_peer_label(s, label), ht_strerror(why));
+                            hti_session_peer_label(s, label),
+                            hti_session_refusal(s, why, refusal));
 }
 
 static ht_err welcome(struct hti_session *s, bool simultaneous)

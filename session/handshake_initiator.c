@@ -89,10 +89,11 @@ static ht_err refused(struct hti_session *s,
         return hti_session_fail(s, HT_EDUPLICATE,
                                 "peer refused us with status %u", m->status);
     }
-    return hti_session_fail(s, HT_EDUPLICATE,
-                            "peer refused us with status %u: %s", m->status,
-                            hti_quote(quoted, sizeof(quoted),
-                                      m->text->text.data, m->text->text.len));
+    return hti_session_fail(
+        s, m->text->code == HTI_STATUS_CODE_FULL ? HT_EBUSY : HT_EDUPLICATE,
+        "peer refused us with status %u: %s", m->status,
+        hti_quote(quoted, sizeof(quoted), m->text->text.data,
+                  m->text->text.len));
 }
 
 static ht_err receive_status(struct hti_session *s,

@@ -217,9 +217,21 @@ ht_err hti_session_start(struct hti_session *session, uint64_t now_ms)
     return session->initiator ? hti_initiator_start(session) : HT_OK;
 }
 
+const char *hti_session_refusal(const struct hti_session *s,
+                                ht_err why,
+                                char buf[HTI_REFUSAL_BYTES])
+{
+    if (why != HT_EBUSY) {
+        return ht_strerror(why);
+    }
+    snprintf(buf, HTI_REFUSAL_BYTES, "the limit of %u peers is reached",
+             s->self->peers_max);
+    return buf;
+}
+
 ht_err hti_session_open(struct hti_session *s, uint64_t now_ms)
 {
-    char label[HTI_QUOTE_BYTES];
+    char label[HTI_QUOTE_BYTES], refusal[HTI_REFUSAL_BYTES];
     ht_err err;
 
     hti_session_set_state(s, HTI_SESSION_OPEN);
@@ -229,9 +241,10 @@ ht_err hti_session_open(struct hti_session *s, uint64_t now_ms)
     hti_heartbeat_start(s, now_ms);
     err = s->ops->on_open(s->arg, &s->peer);
     if (err != HT_OK) {
-        return hti_session_fail(
-            s, err, "%s was authenticated, and not kept: %s",
-            hti_session_peer_label(s, label), ht_strerror(err));
+        return hti_session_fail(s, err,
+                                "%s was authenticated, and not kept: %s",
+                                hti_session_peer_label(s, label),
+                                hti_session_refusal(s, err, refusal));
     }
     /* Such a peer sends no Ready.  But it sends its actors and groups before it
      * reads on, so its first Pong stands for Ready. */

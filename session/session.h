@@ -86,6 +86,7 @@ struct hti_identity {
     uint64_t lacks;             /* capabilities that it does not announce */
     uint64_t frame_max;
     uint64_t message_max;
+    unsigned peers_max; /* the limit that a refusal with HT_EBUSY names */
     uint8_t ticket_key[HTI_TICKET_BYTES]; /* random; see struct hti_resume */
 };
 

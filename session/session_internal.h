@@ -47,6 +47,7 @@ enum hti_status_code {
     HTI_STATUS_CODE_DUPLICATE = 1,
     HTI_STATUS_CODE_DENIED = 2,
     HTI_STATUS_CODE_OWN_NAME = 3, /* the acceptor has the initiator's name */
+    HTI_STATUS_CODE_FULL = 4,     /* the acceptor is at its limit of peers */
 };
 
 /* State that is needed only until both sides are proved; then it is wiped and
@@ -131,6 +132,12 @@ ht_err hti_session_send_auth(struct hti_session *s,
                              bool in_transcript);
 /* Notes that the peer has sent all its actors and groups. */
 void hti_session_peer_ready(struct hti_session *s);
+/* Returns the text for a reason why the owner has refused the peer.  The text
+ * is static, or is in buf. */
+#define HTI_REFUSAL_BYTES 48
+const char *hti_session_refusal(const struct hti_session *s,
+                                ht_err why,
+                                char buf[HTI_REFUSAL_BYTES]);
 /* Opens the session, once both nodes are authenticated. */
 ht_err hti_session_open(struct hti_session *s, uint64_t now_ms);
 /* Handles a whole NetworkMessage of an open session. */

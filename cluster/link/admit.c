@@ -162,6 +162,9 @@ hti_admission_on_name(void *arg, const struct hti_hello *hello, ht_err *ret_why)
     } else if (hello->erlang) {
         *ret_why = HT_EDUPLICATE;
         admission = hti_erl_on_name(link, hello->name);
+    } else if (peer == NULL && !hti_peers_have_room(c, hello->hardtack)) {
+        *ret_why = HT_EBUSY;
+        admission = HTI_ADMISSION_NOT_OK;
     } else if (peer != NULL && !TAILQ_EMPTY(&peer->links)) {
         switch (compare_incarnations(peer, hello)) {
         case NEWER_INCARNATION:
