@@ -378,9 +378,15 @@ long hti_tls_write(struct hti_tls_conn *conn, const void *data, size_t len)
     return (long)n;
 }
 
+/* OpenSSL before 3.0.14, 3.1.6, 3.2.2 and 3.3.1 also frees a buffer that holds
+ * a record's header ("RB" means that the body is awaited) or unread data, and
+ * then goes on using it (CVE-2024-4741). */
 void hti_tls_rest(struct hti_tls_conn *conn)
 {
-    SSL_free_buffers(conn->ssl);
+    if (!SSL_has_pending(conn->ssl) &&
+        strcmp(SSL_rstate_string(conn->ssl), "RB") != 0) {
+        SSL_free_buffers(conn->ssl);
+    }
 }
 
 void hti_tls_set_sink(struct hti_tls_conn *conn, struct hti_sink *sink)

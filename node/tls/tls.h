@@ -90,8 +90,8 @@ long hti_tls_read(struct hti_tls_conn *conn, void *into, size_t cap);
 #define HTI_TLS_RECORD      (16 * 1024)
 #define HTI_TLS_RECORD_ROOM (HTI_TLS_RECORD + 512)
 long hti_tls_write(struct hti_tls_conn *conn, const void *data, size_t len);
-/* Frees OpenSSL's empty buffers, about 34 KiB.  Call it after a handshake, and
- * when other connections have been used since. */
+/* Frees OpenSSL's buffers, about 34 KiB, unless a record is partly read.  Call
+ * it after a handshake, and when other connections have been used since. */
 void hti_tls_rest(struct hti_tls_conn *conn);
 /* Replaces the output buffer.  Call it when the connection moves to another
  * loop. */

@@ -2,8 +2,10 @@
 /* TLS over bytes, without sockets: two ends and the sinks between them. */
 #include "node/tls/tls.h"
 
+#include <dlfcn.h>
 #include <openssl/ssl.h>
 
+#include "node/tls/internal.h"
 #include "tests/node/certs.h"
 
 #define SINK_BYTES (256 * 1024)
@@ -460,6 +462,46 @@ TEST(test_rekey)
         hti_tls_rest(b.conn);
     }
     CHECK(answers >= 5);
+    end_fini(&a);
+    end_fini(&b);
+}
+
+/* ---- OpenSSL's buffers -------------------------------------------------- */
+
+static unsigned buffers_freed;
+
+/* This counts the calls, because a recent OpenSSL refuses the harmful ones. */
+__attribute__((visibility("default"))) int SSL_free_buffers(SSL *ssl)
+{
+    void *symbol = dlsym(RTLD_NEXT, "SSL_free_buffers");
+    int (*real)(SSL *);
+
+    memcpy(&real, &symbol, sizeof(real));
+    buffers_freed++;
+    return real(ssl);
+}
+
+TEST(test_buffers_are_kept_within_a_record)
+{
+    struct end a, b;
+    uint8_t in[8];
+
+    end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
+    end_init(&b, false, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
+    handshake(&a, &b);
+    assert_int_equal(hti_tls_write(a.conn, "hello", 5), 5);
+    buffers_freed = 0;
+    for (size_t at = 0; at < a.sink.len; at++) {
+        hti_tls_feed(b.conn, a.sink.buf + at, 1);
+        assert_int_equal(hti_tls_read(b.conn, in, 2),
+                         at + 1 < a.sink.len ? 0 : 2);
+        hti_tls_rest(b.conn);
+        assert_int_equal(buffers_freed, 0);
+    }
+    assert_int_equal(hti_tls_read(b.conn, in + 2, 6), 3);
+    assert_memory_equal(in, "hello", 5);
+    hti_tls_rest(b.conn);
+    assert_int_equal(buffers_freed, 1);
     end_fini(&a);
     end_fini(&b);
 }
