@@ -383,6 +383,10 @@ open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *address)
 
 static bool make_handles(struct hti_http_client *c, bool keeps_connection)
 {
+    long version_min = hti_tls_version_min(TLS1_2_VERSION) > TLS1_2_VERSION
+                           ? CURL_SSLVERSION_TLSv1_3
+                           : CURL_SSLVERSION_TLSv1_2;
+
     c->easy = hti_curl.easy_init();
     c->multi = hti_curl.multi_init();
     if (c->easy == NULL || c->multi == NULL) {
@@ -397,8 +401,8 @@ static bool make_handles(struct hti_http_client *c, bool keeps_connection)
            SET(ERRORBUFFER, c->detail) && SET(DNS_CACHE_TIMEOUT, 0L) &&
            SET(FORBID_REUSE, keeps_connection ? 0L : 1L) &&
            SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
-           SET(ACCEPT_ENCODING, "gzip") && SET(SUPPRESS_CONNECT_HEADERS, 1L) &&
+           SET(SSLVERSION, version_min) && SET(ACCEPT_ENCODING, "gzip") &&
+           SET(SUPPRESS_CONNECT_HEADERS, 1L) &&
            SET(OPENSOCKETFUNCTION, open_socket) &&
            SET(HEADERFUNCTION, on_head_line) && SET(WRITEFUNCTION, on_body);
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/os/text_file.h"
 
@@ -269,4 +270,47 @@ ht_err hti_tls_node_name(const struct hti_tls_file *chain,
     }
     *ret_name = name;
     return HT_OK;
+}
+
+/* This avoids time_t, which may have only 32 bits. */
+uint64_t hti_tls_seconds(const ASN1_TIME *time)
+{
+    const struct tm epoch = {.tm_year = 70, .tm_mday = 1};
+    struct tm then;
+    int days, seconds;
+
+    if (ASN1_TIME_to_tm(time, &then) != 1 ||
+        OPENSSL_gmtime_diff(&days, &seconds, &epoch, &then) != 1 || days < 0 ||
+        seconds < 0) {
+        return 0;
+    }
+    return (uint64_t)days * 86400 + (uint64_t)seconds;
+}
+
+/* A root in the file does not count, because peers use their own copy of it. */
+uint64_t hti_tls_chain_end(SSL_CTX *ctx)
+{
+    uint64_t end =
+        hti_tls_seconds(X509_get0_notAfter(SSL_CTX_get0_certificate(ctx)));
+    STACK_OF(X509) *chain = NULL;
+
+    (void)SSL_CTX_get0_chain_certs(ctx, &chain);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *cert = sk_X509_value(chain, i);
+
+        if (X509_self_signed(cert, 0) != 1) {
+            end = MIN(end, hti_tls_seconds(X509_get0_notAfter(cert)));
+        }
+    }
+    return end;
+}
+
+/* OpenSSL applies the policy to each new context. */
+int hti_tls_version_min(int version)
+{
+    SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+    int policy = ctx != NULL ? (int)SSL_CTX_get_min_proto_version(ctx) : 0;
+
+    SSL_CTX_free(ctx);
+    return MAX(version, policy);
 }

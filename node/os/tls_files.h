@@ -43,4 +43,14 @@ HT_MUSTUSE ht_err hti_tls_node_name(const struct hti_tls_file *chain,
                                     char *why,
                                     size_t why_len);
 
+/* Returns a certificate's time in seconds since 1970, or 0 if it is earlier or
+ * malformed. */
+uint64_t hti_tls_seconds(const ASN1_TIME *time);
+/* Returns when the chain that hti_tls_use_key() has loaded expires, in seconds
+ * since 1970. */
+uint64_t hti_tls_chain_end(SSL_CTX *ctx);
+/* Returns the lowest version of TLS that a context may be given: version, or
+ * the minimum of the system's policy if that is higher. */
+int hti_tls_version_min(int version);
+
 #endif /* HTI_NODE_OS_TLS_FILES_H */

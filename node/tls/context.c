@@ -3,6 +3,8 @@
  * share.  They define the cipher suites, the certificates, and the pre-shared
  * key that is derived from a cookie, the cluster's shared secret. */
 #include <openssl/err.h>
+#include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,25 +13,58 @@
 #include "node/tls/aes.h"
 #include "node/tls/internal.h"
 
-/* All suites must use the same hash.  With a SHA-384 suite in the list, the
- * server would choose that first, and silently ignore a PSK for SHA-256
- * (openssl#21226). */
-#define SUITES     "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"
+/* These suites are preferred, in this order.  They use the same hash.  With a
+ * SHA-384 suite in the list, the server would choose that first, and silently
+ * ignore a PSK for SHA-256 (openssl#21226). */
+static const char *const suites[] = {"TLS_AES_128_GCM_SHA256",
+                                     "TLS_CHACHA20_POLY1305_SHA256"};
 
-#define SUITES_1_2 "ECDHE+AESGCM"
+/* This is enough for the names of all ciphers that can be chosen here. */
+#define NAMES_BYTES 512
+
+#define GROUPS_MAX  64
 
 static const unsigned char session_context[] = "hardtack";
 
 /* ---- PSK ---------------------------------------------------------------- */
 
+/* The PSK is for the hash of this suite, which is the first of the list. */
+static const SSL_CIPHER *psk_suite(const SSL *ssl)
+{
+    return sk_SSL_CIPHER_value(SSL_get_ciphers(ssl), 0);
+}
+
+static int hash_of(const SSL_CIPHER *suite)
+{
+    const EVP_MD *md = SSL_CIPHER_get_handshake_digest(suite);
+
+    return md != NULL ? EVP_MD_get_type(md) : NID_undef;
+}
+
+/* A PSK may be used with one hash only (RFC 8446, 4.2.11). */
+static bool set_psk(SSL_SESSION *session, const struct hti_keys *key, int hash)
+{
+    static const char label[] = "sha384";
+    uint8_t psk[sizeof(key->psk)];
+    bool is_set;
+
+    memcpy(psk, key->psk, sizeof(psk));
+    if (hash == NID_sha384) {
+        crypto_generichash(psk, sizeof(psk), (const uint8_t *)label,
+                           sizeof(label) - 1, key->psk, sizeof(key->psk));
+    }
+    is_set = SSL_SESSION_set1_master_key(session, psk, sizeof(psk)) == 1;
+    sodium_memzero(psk, sizeof(psk));
+    return is_set;
+}
+
 static SSL_SESSION *psk_session(SSL *ssl, const struct hti_keys *key)
 {
-    static const unsigned char suite[] = {0x13, 0x01};
-    const SSL_CIPHER *cipher = SSL_CIPHER_find(ssl, suite);
+    const SSL_CIPHER *cipher = psk_suite(ssl);
     SSL_SESSION *session = SSL_SESSION_new();
 
     if (session == NULL || cipher == NULL ||
-        !SSL_SESSION_set1_master_key(session, key->psk, sizeof(key->psk)) ||
+        !set_psk(session, key, hash_of(cipher)) ||
         !SSL_SESSION_set_cipher(session, cipher) ||
         !SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION) ||
         !SSL_SESSION_set1_id_context(session, session_context,
@@ -51,7 +86,7 @@ static int psk_use(SSL *ssl,
     *ret_session = NULL;
     /* After a HelloRetryRequest md is set.  It is a copy, so compare its type
      * and not its address. */
-    if (md != NULL && EVP_MD_get_type(md) != NID_sha256) {
+    if (md != NULL && EVP_MD_get_type(md) != hash_of(psk_suite(ssl))) {
         return 1;
     }
     conn->key = hti_keyring_at(conn->keys, 0);
@@ -78,13 +113,14 @@ static int psk_find(SSL *ssl,
     }
     if (id_len != IDENTITY_LEN ||
         memcmp(id, IDENTITY_TAG, IDENTITY_TAG_LEN) != 0) {
-        conn->unknown_cookie = true;
         return 1;
     }
     key = hti_keyring_find(conn->keys, id + IDENTITY_TAG_LEN);
     if (key == NULL) {
+        /* Failing here sends the alert internal_error.  A later failure would
+         * send handshake_failure, as a mismatch of TLS policies does. */
         conn->unknown_cookie = true;
-        return 1;
+        return 0;
     }
     *ret_session = psk_session(ssl, key);
     if (*ret_session != NULL) {
@@ -94,6 +130,52 @@ static int psk_find(SSL *ssl,
 }
 
 /* ---- contexts ----------------------------------------------------------- */
+
+static void add_name(char names[NAMES_BYTES], const char *name)
+{
+    size_t len = strlen(names);
+
+    snprintf(names + len, NAMES_BYTES - len, "%s%s", len > 0 ? ":" : "", name);
+}
+
+/* A new context has the ciphers that the system's policy allows, so these
+ * functions only take ciphers away.  If the policy allows none of our suites,
+ * its own suites stay. */
+static bool narrow_suites(SSL_CTX *ctx)
+{
+    const STACK_OF(SSL_CIPHER) *allowed = SSL_CTX_get_ciphers(ctx);
+    char names[NAMES_BYTES] = "";
+
+    for (size_t s = 0; s < sizeof(suites) / sizeof(suites[0]); s++) {
+        for (int i = 0; i < sk_SSL_CIPHER_num(allowed); i++) {
+            if (strcmp(SSL_CIPHER_get_name(sk_SSL_CIPHER_value(allowed, i)),
+                       suites[s]) == 0) {
+                add_name(names, suites[s]);
+            }
+        }
+    }
+    return names[0] == '\0' || SSL_CTX_set_ciphersuites(ctx, names) == 1;
+}
+
+/* TLS 1.2 is used only with ECDHE and AES-GCM. */
+static bool narrow_tls_1_2(SSL_CTX *ctx)
+{
+    const STACK_OF(SSL_CIPHER) *allowed = SSL_CTX_get_ciphers(ctx);
+    char names[NAMES_BYTES] = "";
+
+    for (int i = 0; i < sk_SSL_CIPHER_num(allowed); i++) {
+        const SSL_CIPHER *cipher = sk_SSL_CIPHER_value(allowed, i);
+        int nid = SSL_CIPHER_get_cipher_nid(cipher);
+
+        if (SSL_CIPHER_get_kx_nid(cipher) == NID_kx_ecdhe &&
+            (nid == NID_aes_128_gcm || nid == NID_aes_256_gcm)) {
+            add_name(names, SSL_CIPHER_get_name(cipher));
+        }
+    }
+    return names[0] != '\0'
+               ? SSL_CTX_set_cipher_list(ctx, names) == 1
+               : SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1;
+}
 
 /* The faster AES knows only the records of TLS 1.3. */
 static SSL_CTX *ctx_new(bool server, int version_min)
@@ -108,10 +190,8 @@ static SSL_CTX *ctx_new(bool server, int version_min)
         return NULL;
     }
     if (!SSL_CTX_set_min_proto_version(ctx, version_min) ||
-        (version_min < TLS1_3_VERSION &&
-         !SSL_CTX_set_cipher_list(ctx, SUITES_1_2)) ||
-        !SSL_CTX_set_ciphersuites(ctx, SUITES) ||
-        !SSL_CTX_set_num_tickets(ctx, 0) ||
+        (version_min < TLS1_3_VERSION && !narrow_tls_1_2(ctx)) ||
+        !narrow_suites(ctx) || !SSL_CTX_set_num_tickets(ctx, 0) ||
         !SSL_CTX_set_session_id_context(ctx, session_context,
                                         sizeof(session_context) - 1)) {
         SSL_CTX_free(ctx);
@@ -163,17 +243,62 @@ static ht_err load_both(const struct hti_tls_files *files,
     return err == HT_OK ? ctx_load(*server, files, true) : err;
 }
 
-/* A cut link waits for the key exchange.  Some systems prefer P-384, which
- * takes ten times as long, and is stronger than our suites.  The acceptor keeps
- * its system's list, so a group that is forbidden there is not used.  From
- * OpenSSL 3.5 on, the system's list has post-quantum groups, which matter more.
- */
-static void prefer_fast_group(SSL_CTX *client)
+/* Writes the groups that the system's policy allows, and returns their number,
+ * or 0 if they are unknown.  OpenSSL before 3.5 tells only the groups of a
+ * peer, so a server in memory is shown the client's first message. */
+static int allowed_groups(const struct hti_tls *tls, int ret_nids[GROUPS_MAX])
 {
-    if (OpenSSL_version_num() < 0x30500000 &&
-        !SSL_CTX_set1_groups_list(client, "X25519:P-256:P-384:P-521:X448")) {
-        ERR_clear_error(); /* the system's list stays */
+    SSL *client = SSL_new(tls->client_cookie);
+    SSL *server = SSL_new(tls->server_cookie);
+    BIO *near, *far;
+    int count = 0;
+
+    if (client != NULL && server != NULL &&
+        BIO_new_bio_pair(&near, 0, &far, 0) == 1) {
+        SSL_set_bio(client, near, near);
+        SSL_set_bio(server, far, far);
+        (void)SSL_connect(client);
+        (void)SSL_accept(server);
+        if (SSL_get1_groups(server, NULL) <= GROUPS_MAX) {
+            count = (int)SSL_get1_groups(server, ret_nids);
+        }
     }
+    SSL_free(client);
+    SSL_free(server);
+    return count;
+}
+
+static void move_to_front(int *nids, int count, int nid)
+{
+    for (int i = count - 1; i > 0; i--) {
+        if (nids[i] == nid) {
+            nids[i] = nids[i - 1];
+            nids[i - 1] = nid;
+        }
+    }
+}
+
+/* A cut link waits for the key exchange.  Some systems prefer P-384, which
+ * takes ten times as long, and is stronger than our suites.  So the quick
+ * groups come first, if the policy allows them.  From OpenSSL 3.5 on, the
+ * system's list has post-quantum groups, which matter more.  If a step fails,
+ * that list stays. Call this before the client has a PSK. */
+static void prefer_fast_groups(const struct hti_tls *tls)
+{
+    int nids[GROUPS_MAX];
+    int count =
+        OpenSSL_version_num() < 0x30500000 ? allowed_groups(tls, nids) : 0;
+    bool are_known = count > 0;
+
+    for (int i = 0; i < count; i++) {
+        are_known = are_known && (nids[i] & TLSEXT_nid_unknown) == 0;
+    }
+    if (are_known) {
+        move_to_front(nids, count, NID_X9_62_prime256v1);
+        move_to_front(nids, count, NID_X25519);
+        (void)SSL_CTX_set1_groups(tls->client_cookie, nids, count);
+    }
+    ERR_clear_error();
 }
 
 ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
@@ -190,14 +315,14 @@ ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
     if (tls->client_cookie == NULL || tls->server_cookie == NULL) {
         goto fail;
     }
-    prefer_fast_group(tls->client_cookie);
+    prefer_fast_groups(tls);
     SSL_CTX_set_psk_use_session_callback(tls->client_cookie, psk_use);
     err = files->cert != NULL ? load_both(files, TLS1_3_VERSION,
                                           &tls->client_cert, &tls->server_cert)
                               : HT_OK;
     if (err == HT_OK && files->cert != NULL && files->erlang) {
-        err = load_both(files, TLS1_2_VERSION, &tls->client_erlang,
-                        &tls->server_erlang);
+        err = load_both(files, hti_tls_version_min(TLS1_2_VERSION),
+                        &tls->client_erlang, &tls->server_erlang);
     }
     if (err != HT_OK) {
         goto fail;

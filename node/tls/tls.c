@@ -160,8 +160,6 @@ static const struct {
     ht_err err;
     const char *text;
 } reasons[] = {
-    {ALERT(SSL_AD_HANDSHAKE_FAILURE), DIALS_WITH_COOKIE, HT_EAUTH,
-     "peer does not know our cookie"},
     {ALERT(SSL_AD_INTERNAL_ERROR), DIALS_WITH_COOKIE, HT_EAUTH,
      "peer does not know our cookie"},
     {SSL_R_CERTIFICATE_VERIFY_FAILED, DIALS_WITH_COOKIE, HT_EAUTH,
@@ -171,8 +169,6 @@ static const struct {
     {ALERT(SSL_AD_DECRYPT_ERROR), DIALS_WITH_COOKIE, HT_EAUTH, "wrong cookie"},
     {SSL_R_BINDER_DOES_NOT_VERIFY, ACCEPTS, HT_EAUTH, "wrong cookie"},
     {SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM, ACCEPTS_ONLY_COOKIES, HT_EAUTH,
-     "peer offers no cookie"},
-    {SSL_R_NO_SHARED_CIPHER, ACCEPTS_ONLY_COOKIES, HT_EAUTH,
      "peer offers no cookie"},
     {SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, ACCEPTS, HT_EAUTH,
      "peer has no certificate"},
@@ -229,6 +225,15 @@ static ht_err explain(struct hti_tls_conn *conn)
             set_why(conn, reasons[i].text);
             return reasons[i].err;
         }
+    }
+    /* Older releases also send this alert for an unknown cookie. */
+    if (reason == ALERT(SSL_AD_HANDSHAKE_FAILURE) &&
+        (who & DIALS_WITH_COOKIE) != 0) {
+        snprintf(conn->why, sizeof(conn->why),
+                 "%s: no cipher or group in common, or peer does not know our "
+                 "cookie and is older than 0.5.0",
+                 text == NULL ? "TLS failed" : text);
+        return HT_EAUTH;
     }
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
         snprintf(

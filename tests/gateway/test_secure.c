@@ -121,6 +121,20 @@ TEST(test_old_tls_is_refused)
     secure_close(&s);
 }
 
+TEST(test_the_version_of_the_systems_policy_is_not_lowered)
+{
+    struct secure s;
+
+    set_tls_policy("MinProtocol=TLSv1.3");
+    CHECK_OK(ht_gateway_reload(gate.gateway));
+    set_tls_policy(NULL);
+    assert_true(secure_open(&s, TLS1_2_VERSION) != 1);
+    secure_close(&s);
+    CHECK_OK(ht_gateway_reload(gate.gateway));
+    assert_int_equal(secure_open(&s, TLS1_2_VERSION), 1);
+    secure_close(&s);
+}
+
 /* The gateway closes the connection, and sends at most a TLS alert before. */
 TEST(test_who_speaks_plainly_is_refused)
 {

@@ -3,8 +3,10 @@
 #ifndef TESTS_NODE_CERTS_H
 #define TESTS_NODE_CERTS_H
 
+#include <openssl/conf.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
@@ -127,6 +129,34 @@ static inline void use_files(ht_config *config, const struct cert_files *files)
     config->tls_cert_file = files->cert;
     config->tls_key_file = files->key;
     config->tls_ca_file = files->ca;
+}
+
+/* Returns the days until the node's only certificate expires, by its gauge. */
+static inline long days_left(ht_node *node)
+{
+    double end = node_metric(node, "hardtack_certificate_expiry_time_seconds");
+    long seconds = (long)(end - (double)time(NULL));
+
+    return (seconds + (seconds < 0 ? -43200 : 43200)) / 86400;
+}
+
+/* Makes these lines of openssl.cnf the system's policy for the TLS contexts
+ * that are made from now on.  NULL stands for no policy. */
+static inline void set_tls_policy(const char *lines)
+{
+    BIO *text = BIO_new(BIO_s_mem());
+    CONF *conf = NCONF_new(NULL);
+
+    /* This loads the machine's own file, which would otherwise come later. */
+    CHECK(OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1);
+    BIO_printf(text,
+               "openssl_conf=init\n[init]\nssl_conf=ssl\n"
+               "[ssl]\nsystem_default=policy\n[policy]\n%s\n",
+               lines != NULL ? lines : "MinProtocol=None");
+    CHECK(NCONF_load_bio(conf, text, NULL) == 1);
+    CHECK(CONF_modules_load(conf, NULL, 0) == 1);
+    NCONF_free(conf);
+    BIO_free(text);
 }
 
 #endif /* TESTS_NODE_CERTS_H */

@@ -506,4 +506,123 @@ TEST(test_buffers_are_kept_within_a_record)
     end_fini(&b);
 }
 
+/* ---- the system's policy ------------------------------------------------ */
+
+static void
+with_policies(struct end *a, const char *of_a, struct end *b, const char *of_b)
+{
+    set_tls_policy(of_a);
+    end_init(a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
+    set_tls_policy(of_b);
+    end_init(b, false, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
+    set_tls_policy(NULL);
+    handshake(a, b);
+}
+
+#define AES_128 "TLS_AES_128_GCM_SHA256"
+#define AES_256 "TLS_AES_256_GCM_SHA384"
+#define CHACHA  "TLS_CHACHA20_POLY1305_SHA256"
+
+TEST(test_the_policy_is_obeyed)
+{
+    static const struct {
+        const char *dialler, *acceptor, *suite;
+        int group; /* 0: any */
+    } rows[] = {
+        {NULL, NULL, AES_128, 0},
+        {"Ciphersuites=" AES_256 ":" CHACHA ":" AES_128, NULL, AES_128, 0},
+        {"Ciphersuites=" AES_256 ":" CHACHA, NULL, CHACHA, 0},
+        {NULL, "Ciphersuites=" CHACHA, CHACHA, 0},
+        {"Ciphersuites=" AES_256, "Ciphersuites=" AES_256, AES_256, 0},
+        {"Ciphersuites=" AES_256, "Ciphersuites=" AES_256 "\nGroups=P-384",
+         AES_256, NID_secp384r1},
+        {"Groups=P-384:P-256:X25519", NULL, AES_128, NID_X25519},
+        {"Groups=P-384:ffdhe2048:P-256", NULL, AES_128, NID_X9_62_prime256v1},
+        {"Groups=P-384", NULL, AES_128, NID_secp384r1},
+        {"Groups=ffdhe2048", "Groups=ffdhe2048", AES_128, NID_ffdhe2048},
+    };
+
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct end a, b;
+
+        with_policies(&a, rows[i].dialler, &b, rows[i].acceptor);
+        CHECK(a.state == 1 && b.state == 1);
+        assert_string_equal(SSL_get_cipher_name(a.conn->ssl), rows[i].suite);
+        CHECK(rows[i].group == 0 ||
+              SSL_get_negotiated_group(b.conn->ssl) == rows[i].group);
+        end_fini(&a);
+        end_fini(&b);
+    }
+}
+
+TEST(test_policies_that_do_not_fit_give_the_reason)
+{
+    static const char *const rows[][3] = {
+        {"Groups=P-384", "Groups=P-256", "no suitable key share"},
+        {"Ciphersuites=" CHACHA, "Ciphersuites=" AES_128, "no shared cipher"},
+    };
+
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct end a, b;
+
+        with_policies(&a, rows[i][0], &b, rows[i][1]);
+        CHECK(a.state < 0 && b.state == HT_ETLS);
+        CHECK(strstr(hti_tls_why(a.conn),
+                     "handshake failure: no cipher or group in common") !=
+              NULL);
+        assert_string_equal(hti_tls_why(b.conn), rows[i][2]);
+        end_fini(&a);
+        end_fini(&b);
+    }
+}
+
+/* Checks the ciphers of TLS 1.2 that Erlang nodes may use under the policy.
+ * They follow the two suites of TLS 1.3. */
+static void check_for_erlang(const struct cert_files *files,
+                             const char *policy,
+                             const char *wanted)
+{
+    const struct hti_tls_files tls_files = {files->cert, files->key, files->ca,
+                                            true};
+    const STACK_OF(SSL_CIPHER) * ciphers;
+    char names[512] = "";
+    struct hti_tls *tls;
+
+    set_tls_policy(policy);
+    CHECK_OK(hti_tls_new(&tls_files, &tls));
+    set_tls_policy(NULL);
+    ciphers = SSL_CTX_get_ciphers(tls->server_erlang);
+    for (int i = 2;
+         i < sk_SSL_CIPHER_num(ciphers) &&
+         SSL_CTX_get_min_proto_version(tls->server_erlang) == TLS1_2_VERSION;
+         i++) {
+        snprintf(names + strlen(names), sizeof(names) - strlen(names), "%s ",
+                 SSL_CIPHER_get_name(sk_SSL_CIPHER_value(ciphers, i)));
+    }
+    assert_string_equal(names, wanted);
+    hti_tls_unref(tls);
+}
+
+TEST(test_the_policy_is_obeyed_for_erlang_nodes)
+{
+    char *dir = temp_dir();
+    struct cert_files files;
+    struct ca ca;
+
+    ca_init(&ca, "authority");
+    files = make_files(dir, "n", &ca, "DNS:localhost", 10);
+    check_for_erlang(
+        &files, NULL,
+        "ECDHE-ECDSA-AES256-GCM-SHA384 ECDHE-RSA-AES256-GCM-SHA384 "
+        "ECDHE-ECDSA-AES128-GCM-SHA256 ECDHE-RSA-AES128-GCM-SHA256 ");
+    check_for_erlang(&files, "CipherString=AES256+aRSA",
+                     "ECDHE-RSA-AES256-GCM-SHA384 ");
+    check_for_erlang(&files, "CipherString=CHACHA20", "");
+    check_for_erlang(&files, "MinProtocol=TLSv1.3", "");
+    remove_files(&files);
+    ca_fini(&ca);
+    rmdir(dir);
+    free(dir);
+}
+
 CHECK_MAIN(NULL, NULL)

@@ -52,7 +52,8 @@ ht_err gw_tls_context(const ht_gateway_config *config,
         return HT_ENOMEM;
     }
     ERR_clear_error();
-    (void)SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+    (void)SSL_CTX_set_min_proto_version(context,
+                                        hti_tls_version_min(TLS1_2_VERSION));
     (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION |
                                            SSL_OP_NO_COMPRESSION |
                                            SSL_OP_CIPHER_SERVER_PREFERENCE |
