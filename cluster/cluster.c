@@ -197,6 +197,7 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
         pthread_mutex_lock(&c->lock);
     }
     next_ms = hti_ports_check(c, now_ms, hti_dials_expire(c, now_ms));
+    next_ms = hti_links_renew(c, now_ms, next_ms);
     hti_cluster_unlock(c);
     broken_ms = hti_links_expire(c, now_ms);
     return broken_ms < next_ms ? broken_ms : next_ms;

@@ -377,6 +377,14 @@ bool hti_link_conn_is_held(const struct hti_link_conn *conn);
 void hti_link_conn_closed(struct hti_link_conn *conn,
                           ht_err why,
                           const char *text);
+/* Returns whether the peer has proved a role on this connection, with a cookie
+ * that no longer gives that role.  The transport then closes the connection. */
+bool hti_link_conn_is_revoked(const struct hti_link_conn *conn);
+/* Reports that this node has got a new certificate since the connection was
+ * made.  If the link can resume, the cluster closes the connection when it is
+ * the link's turn.  Returns false if the connection does not carry its link
+ * yet, so that the report must be repeated. */
+bool hti_link_conn_renew(struct hti_link_conn *conn);
 /* Whether the peer is authenticated; before that, the connection counts as
  * pending. */
 bool hti_link_conn_is_open(const struct hti_link_conn *conn);

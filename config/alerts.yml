@@ -11,6 +11,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connection to {{ $labels.peer }}"
           description: "`hardtack nodes` there says why."
+      - alert: HardtackCertificateExpires
+        expr: hardtack_certificate_expiry_time_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of the {{ $labels.of }} on {{ $labels.instance }} expires within 14 days"
+          description: "Replace its files, and reload."
       - alert: HardtackStoreWithoutLeader
         expr: hardtack_store_has_leader == 0
         for: 1m

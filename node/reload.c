@@ -4,7 +4,7 @@
  * secrets with which nodes authenticate each other) again.
  * ht_node_set_access() does the same, and also replaces the rules that say what
  * other nodes may do. */
-#include "node/server/server.h"
+#include "node/net/conn.h"
 
 /* Reads all files again, and fails if any is wrong.  access NULL: the rules
  * stay. */
@@ -26,7 +26,7 @@ static ht_err read_again(struct hti_server *server,
                                 old, &server->log, ret_keys);
     }
     hti_keyring_unref(old);
-    return err == HT_OK ? hti_server_read_tls(server->settings, ret_tls) : err;
+    return err == HT_OK ? hti_server_read_tls(server, ret_tls) : err;
 }
 
 static void use(struct hti_server *server,
@@ -48,6 +48,7 @@ static void use(struct hti_server *server,
         hti_rt_set_policy(server->node, access->policy);
         access->policy = NULL;
     }
+    hti_conns_review(server);
 }
 
 static ht_err reload(struct hti_server *server, const ht_access *access)

@@ -310,7 +310,7 @@ static ht_err build(struct hti_server *server, const ht_config *config)
         err = hti_keyring_new_peercred(&server->peercred);
     }
     if (err == HT_OK) {
-        err = hti_server_read_tls(server->settings, &server->tls);
+        err = hti_server_read_tls(server, &server->tls);
     }
     if (err == HT_OK) {
         err = hti_resolver_new(&server->resolver);

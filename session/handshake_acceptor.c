@@ -248,6 +248,7 @@ static ht_err answer_hardtack(struct hti_session *s,
     }
     memcpy(s->peer.role, hti_keyring_role(s->handshake->keys, keys),
            sizeof(s->peer.role));
+    memcpy(s->peer.key_id, keys->id, sizeof(s->peer.key_id));
     s->peer.has_replaced_us = m->replaced;
     hti_prove_acceptor(s->handshake, keys, m->mac.data, mac_r);
     return hti_session_resumes(s) ? answer_resume(s, m->resume, mac_r)

@@ -122,7 +122,8 @@ struct hti_hello {
     /* The role that belongs to the cookie which the peer has proved, or "" for
      * the cluster's main cookie.  It does not come from the Hello. */
     char role[HTI_ROLE_BYTES_MAX + 1];
-    struct hti_resume resume; /* known when on_open is called */
+    uint8_t key_id[HTI_KEY_ID_BYTES]; /* of that cookie; only an acceptor's */
+    struct hti_resume resume;         /* known when on_open is called */
     /* The peer is connected to a newer incarnation with our name.  That is also
      * known when on_open is called. */
     bool has_replaced_us;

@@ -7,6 +7,7 @@
 #include <hardtack/metrics.h>
 
 #include "addons/gateway/net/state.h"
+#include "node/os/tls_files.h"
 
 #define COUNTER(id, name, labels, help)                                        \
     {"hardtack_gateway_" name, help, HT_COUNTER,                               \
@@ -40,10 +41,31 @@ static void read_info(ht_metric_rows *rows, void *arg)
     ht_metrics_row(rows, &one, (const char *[]){"port", port, NULL});
 }
 
+static const ht_metric certificate_table[] = {
+    {"hardtack_certificate_expiry_time_seconds",
+     "When the certificate in use expires, since 1970.", HT_SECONDS, 0,
+     "of=\"gateway\""},
+};
+
+static void read_certificate(ht_metric_rows *rows, void *arg)
+{
+    struct ht_gateway *g = arg;
+    uint64_t end_us;
+
+    pthread_mutex_lock(&g->tls_lock);
+    end_us = hti_tls_chain_end(g->tls) * 1000000;
+    pthread_mutex_unlock(&g->tls_lock);
+    ht_metrics_row(rows, &end_us, NULL);
+}
+
 ht_err gw_metrics_start(struct ht_gateway *g)
 {
     ht_err err = ht_metrics_add(g->node, info_table, 1, read_info, g);
 
+    if (err == HT_OK && g->config->certificate != NULL) {
+        err =
+            ht_metrics_add(g->node, certificate_table, 1, read_certificate, g);
+    }
     for (unsigned i = 0; err == HT_OK && i < g->loops_count; i++) {
         err = ht_metrics_add(g->node, table, sizeof(table) / sizeof(table[0]),
                              NULL, &g->loops[i]);

@@ -568,9 +568,13 @@ static ht_err open_round(struct hti_cluster *c,
     if (c->stopping) {
         return HT_ECLOSED;
     }
+    /* The handshake may have begun before a reload. */
+    if (hti_role_is_revoked(c, hello->role, hello->key_id)) {
+        return HT_EAUTH;
+    }
     peer = hti_peer_get(c, hello->name, hello->hardtack);
     if (peer == NULL) {
-        return HT_EBUSY;
+        return hti_peers_have_room(c, hello->hardtack) ? HT_ENOMEM : HT_EBUSY;
     }
     /* Else a role's cookie would be enough to receive what is sent to a member.
      * A certificate names its node, so it may come with a role as well. */
@@ -650,6 +654,8 @@ ht_err hti_admission_on_open(void *arg, const struct hti_hello *hello)
         hti_namesake_told(link, hello);
         return HT_EEXIST;
     }
+    memcpy(link->writer->role, hello->role, sizeof hello->role);
+    memcpy(link->writer->key_id, hello->key_id, sizeof hello->key_id);
     /* Detach the losers before the winner is attached, because the end of their
      * node must be reported before anything from the winner.  Another link may
      * be attached meanwhile, so judge again. */

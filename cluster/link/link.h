@@ -108,6 +108,13 @@ void hti_grace_timer_fired(struct hti_cluster *c,
  * about the other broken links.  Returns when to call it again. */
 uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms);
 
+/* ---- renew.c: the caller holds the cluster's lock ----------------------- */
+
+/* Moves the next few links off their outdated connections.  Returns when to
+ * call it again, or next_ms if that is earlier. */
+uint64_t
+hti_links_renew(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms);
+
 /* ---- admit.c: the caller holds link->lock ------------------------------- */
 
 enum hti_admission

@@ -62,14 +62,17 @@ void hti_resume_keep_ticket(struct hti_node_slot *slot,
 }
 
 /* Whether the link may go on by the connection of new_link.  A plain link may
- * get encryption by the cookie.  A certificate or the administrator's socket
- * makes the peer another principal, with other rights, and so needs a new link.
- */
+ * get encryption by the cookie.  A certificate, the administrator's socket or
+ * another role makes the peer another principal, with other rights, and so
+ * needs a new link. */
 static bool can_carry(const struct hti_link *new_link,
                       const struct hti_link *link)
 {
-    return new_link->mode == link->mode ||
-           (new_link->mode > link->mode && new_link->mode == HTI_MODE_COOKIE);
+    return (new_link->mode == link->mode ||
+            (new_link->mode > link->mode &&
+             new_link->mode == HTI_MODE_COOKIE)) &&
+           strcmp(hti_session_peer(new_link->session)->role,
+                  hti_session_peer(link->session)->role) == 0;
 }
 
 /* The acceptor knows what the peer has said, and answers with the generation

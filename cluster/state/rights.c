@@ -80,19 +80,34 @@ void hti_cluster_policy_changed(void *arg, const struct hti_policy *after)
     hti_cluster_unlock(c);
 }
 
+bool hti_role_is_revoked(const struct hti_cluster *c,
+                         const char *role,
+                         const uint8_t key_id[HTI_KEY_ID_BYTES])
+{
+    const struct hti_keys *keys;
+
+    if (role[0] == '\0') {
+        return false;
+    }
+    keys = hti_keyring_find(c->keys, key_id);
+    return keys == NULL || strcmp(hti_keyring_role(c->keys, keys), role) != 0;
+}
+
 /* Returns HTI_CLIENT if no such node is connected, or if it is hidden. */
-static enum hti_principal_kind kind_of(struct hti_cluster *c, const char *peer)
+static enum hti_principal_kind kind_of(struct hti_cluster *c, const char *name)
 {
     enum hti_principal_kind kind = HTI_CLIENT;
-    struct hti_link *link;
+    const struct hti_peer *peer;
+    const struct hti_link *link;
 
     pthread_mutex_lock(&c->lock);
-    TAILQ_FOREACH (link, &c->links, entry) {
+    peer = hti_peer_find(c, name);
+    for (link = peer != NULL ? TAILQ_FIRST(&peer->links) : NULL; link != NULL;
+         link = TAILQ_NEXT(link, peer_entry)) {
         /* A new link gets its rights without this lock.  The word is written
          * last, and is 0 until then. */
-        if (link->peer != NULL && !link->hidden &&
-            atomic_load(&link->rights.word) != 0 &&
-            link->rights.who.name != NULL && strcmp(link->name, peer) == 0) {
+        if (!link->hidden && atomic_load(&link->rights.word) != 0 &&
+            link->rights.who.name != NULL) {
             kind = link->rights.who.kind;
         }
     }

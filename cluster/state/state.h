@@ -170,6 +170,13 @@ struct hti_link_conn {
     uint64_t out_of_order_ms;
     bool initiated;
     bool is_listed; /* in link->conns */
+    /* The role that the peer has proved on it, or "", and the id of that
+     * cookie. */
+    char role[HTI_ROLE_BYTES_MAX + 1];
+    uint8_t key_id[HTI_KEY_ID_BYTES];
+    /* It was made with an earlier certificate of this node.  link->gate guards
+     * this member. */
+    bool is_outdated;
     /* io->wake() was called, and hti_link_conn_sleep() has not been since. */
     _Atomic bool is_awake;
     /* Frames of this connection alone, such as the handshake.  They are written
@@ -524,6 +531,12 @@ void hti_peers_fini(struct hti_cluster *c);
 /* Sets the link's rights from what the peer has proved.  The caller holds
  * link->lock. */
 void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer);
+/* Returns whether the cookie with which a peer has proved a role no longer
+ * gives that role.  It returns false for the role "".  The caller holds the
+ * cluster's lock. */
+bool hti_role_is_revoked(const struct hti_cluster *c,
+                         const char *role,
+                         const uint8_t key_id[HTI_KEY_ID_BYTES]);
 /* Counts and logs something that the policy refused. */
 void hti_link_denied(struct hti_link *link, const char *verb, const char *what);
 /* Closes the links to the nodes that the old or the new access rules name, so

@@ -228,6 +228,7 @@ static void leave_loop(struct hti_conn *conn)
 {
     hti_io_fini(&conn->io);
     hti_timer_unset(&conn->loop->timers, &conn->timer);
+    hti_timer_unset(&conn->loop->timers, &conn->review_timer);
     hti_loop_undefer(conn->loop, &conn->work);
     hti_unauthenticated_remove(&conn->server->unauthenticated,
                                &conn->unauthenticated);
@@ -419,6 +420,7 @@ void hti_conn_make_link(struct hti_conn *conn, enum hti_session_mode mode)
         conn->shared = hti_shared_socket_new(conn->fd, !conn->initiator);
     }
     conn->state = HTI_CONN_LINKED;
+    hti_conn_plan_review(conn);
     tick(conn);
 }
 
@@ -496,6 +498,12 @@ static void on_work(struct hti_work *work)
 
 static void read_link(struct hti_conn *conn)
 {
+    if (hti_conn_needs_review(conn)) {
+        hti_conn_review(conn);
+        if (conn->state == HTI_CONN_CLOSED) {
+            return;
+        }
+    }
     if (!conn->gathers && hti_link_conn_may_read(conn->link_conn)) {
         hti_conn_read(conn);
     }
@@ -599,6 +607,7 @@ static void arrive(struct hti_conn *conn)
         return;
     }
     hti_loop_defer(conn->loop, &conn->work);
+    hti_conn_plan_review(conn);
     tick(conn);
 }
 

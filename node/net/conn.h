@@ -62,6 +62,9 @@ HT_MUSTUSE ht_err hti_conn_open(struct hti_server *server,
                                 const struct hti_conn_params *params);
 /* Closes the connection, whatever its state.  text must be a static string. */
 void hti_conn_close(struct hti_conn *conn, ht_err why, const char *text);
+/* Has all connections checked against the authorities, cookies and certificate
+ * that a reload has just put in force.  Any thread may call it. */
+void hti_conns_review(struct hti_server *server);
 struct hti_conn *hti_conn_next(struct hti_conn *conn);
 /* The evict function of struct hti_unauthenticated. */
 void hti_conn_evict(struct hti_unauthenticated_conn *unauthenticated);

@@ -68,6 +68,8 @@ void hti_conn_read_handshake(struct hti_conn *conn)
 
 void hti_conn_start_tls(struct hti_conn *conn)
 {
+    /* This is read first, so that a concurrent reload leads to a review. */
+    unsigned reloads = atomic_load(&conn->server->reloads);
     struct hti_tls *tls = hti_server_tls(conn->server);
     struct hti_keyring *keys = hti_cluster_keys(conn->server->cluster);
     const struct hti_tls_params params = {
@@ -91,6 +93,7 @@ void hti_conn_start_tls(struct hti_conn *conn)
         hti_conn_close(conn, err, why);
         return;
     }
+    conn->reviewed = reloads;
     conn->state = HTI_CONN_TLS;
     if (conn->initiator) {
         step_tls(conn);

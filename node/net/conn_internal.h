@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* conn_internal.h - declares the struct of a connection to another node
- * (conn.h), and the functions that conn.c, conn_begin.c, conn_read.c and
- * conn_write.c share. */
+ * (conn.h), and the functions that conn.c and the files conn_*.c share. */
 #ifndef HTI_NODE_NET_CONN_INTERNAL_H
 #define HTI_NODE_NET_CONN_INTERNAL_H
 
@@ -59,6 +58,11 @@ struct hti_conn {
     struct hti_unauthenticated_conn unauthenticated;
     uint8_t key[HTI_ADDRESS_KEY_BYTES];
 
+    /* See conn_review.c.  reviewed is the value of server->reloads for which
+     * the connection was last checked. */
+    struct hti_loop_timer review_timer;
+    unsigned reviewed;
+
     struct hti_tls_conn *tls; /* NULL: plaintext */
     struct hti_stream left;   /* TLS: ciphertext that the socket did not take */
     bool buffered; /* TLS: in the loop's list of connections with buffers */
@@ -105,6 +109,19 @@ bool hti_conn_peer_is_us(const struct hti_conn *conn);
 
 /* conn_read.c: in LINKED, when the socket is readable. */
 void hti_conn_read(struct hti_conn *conn);
+
+/* conn_review.c: call these in the state LINKED. */
+/* Checks the connection's credentials, and closes it if they no longer hold. */
+void hti_conn_review(struct hti_conn *conn);
+/* Sets the time of the next check.  Call it when the connection has got its
+ * link, and when it has come to another loop. */
+void hti_conn_plan_review(struct hti_conn *conn);
+
+/* Returns whether the node has reloaded since the last check. */
+static inline bool hti_conn_needs_review(const struct hti_conn *conn)
+{
+    return conn->reviewed != atomic_load(&conn->server->reloads);
+}
 
 /* conn_write.c */
 enum hti_flush {

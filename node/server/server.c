@@ -24,16 +24,49 @@ struct hti_loop *hti_server_next_loop(struct hti_server *server)
     return &server->loops[n % server->settings->scheds];
 }
 
-ht_err hti_server_read_tls(const struct hti_settings *s, struct hti_tls **ret)
+/* A start and an unchanged certificate only warn.  Otherwise a node whose
+ * certificate has expired could not even reload its cookies. */
+static ht_err check_certificate(struct hti_server *server,
+                                const struct hti_tls *tls)
 {
+    const struct hti_settings *s = server->settings;
+    bool is_refused;
+    const char *fault = hti_tls_fault(tls, server->tls, s->full_name,
+                                      hti_wall_ms() / 1000, &is_refused);
+
+    if (is_refused) {
+        return hti_start_fail(HT_ETLS, "tls_cert_file %s: the certificate %s",
+                              s->c.tls_cert_file, fault);
+    }
+    if (fault != NULL) {
+        hti_log(&server->log, HT_LOG_WARN, "HT-CERT-OWN",
+                "node=%s file=\"%s\" text=\"the certificate %s\"", s->full_name,
+                s->c.tls_cert_file, fault);
+    }
+    return HT_OK;
+}
+
+ht_err hti_server_read_tls(struct hti_server *server, struct hti_tls **ret)
+{
+    const struct hti_settings *s = server->settings;
     const struct hti_tls_files files = {
         .cert = s->c.tls_cert_file,
         .key = s->c.tls_key_file,
         .ca = s->c.tls_ca_file,
         .erlang = hti_settings_has_erlang(s),
     };
+    struct hti_tls *tls = NULL;
+    ht_err err = hti_tls_new(&files, &tls);
 
-    return hti_tls_new(&files, ret);
+    if (err == HT_OK) {
+        err = check_certificate(server, tls);
+    }
+    if (err != HT_OK) {
+        hti_tls_unref(tls);
+        return err;
+    }
+    *ret = tls;
+    return HT_OK;
 }
 
 struct hti_tls *hti_server_tls(struct hti_server *server)

@@ -47,6 +47,9 @@ struct hti_residents {
     unsigned buffered_count;
     struct hti_dialer_list dialers;
     struct hti_task close_all;
+    /* See hti_conns_review().  Any thread may use review_is_posted. */
+    struct hti_task review_all;
+    _Atomic bool review_is_posted;
     struct hti_server *server;
     struct hti_loop *loop;
 };
@@ -107,6 +110,7 @@ struct hti_server {
         undialled[HTI_UNDIALLED_MAX]; /* used by loop 0; see net/dialer.h */
     unsigned undialled_count;
 
+    _Atomic unsigned reloads;    /* that have replaced tls and the cookies */
     _Atomic uint64_t tick_at_ms; /* when hti_cluster_tick() is due */
     _Atomic unsigned next_loop;  /* for round robin */
     /* Connections and dials that are not freed yet. */
@@ -145,8 +149,10 @@ struct hti_loop *hti_server_next_loop(struct hti_server *server);
 /* Returns the node's server, or NULL if the node is only a runtime, as in some
  * tests. */
 struct hti_server *hti_server_of(const ht_node *node);
-/* Reads the files of the certificates. */
-HT_MUSTUSE ht_err hti_server_read_tls(const struct hti_settings *s,
+/* Reads the files of the certificates.  Fails as hti_tls_new() does, and also
+ * with HT_ETLS if peers would refuse a certificate that replaces the node's
+ * present one.  Only a start and a reload call it. */
+HT_MUSTUSE ht_err hti_server_read_tls(struct hti_server *server,
                                       struct hti_tls **ret);
 /* Returns a new reference to the current TLS contexts. */
 struct hti_tls *hti_server_tls(struct hti_server *server);

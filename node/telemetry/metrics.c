@@ -118,6 +118,21 @@ static void read_name(ht_metric_rows *rows, void *arg)
                                     ht_version(), NULL});
 }
 
+static const ht_metric certificate_table[] = {
+    {"hardtack_certificate_expiry_time_seconds",
+     "When the certificate in use expires, since 1970.", HT_SECONDS, 0,
+     "of=\"node\""},
+};
+
+static void read_certificate(ht_metric_rows *rows, void *arg)
+{
+    struct hti_tls *tls = hti_server_tls(hti_server_of(arg));
+    uint64_t end_us = hti_tls_end(tls) * 1000000;
+
+    hti_tls_unref(tls);
+    ht_metrics_row(rows, &end_us, NULL);
+}
+
 ht_err hti_server_show_metrics(ht_node *node)
 {
     ht_err err = hti_rt_show_metrics(node);
@@ -135,6 +150,11 @@ ht_err hti_server_show_metrics(ht_node *node)
     if (err == HT_OK) {
         err = ht_metrics_add(node, node_table, COUNT(node_table), read_node,
                              node);
+    }
+    if (err == HT_OK &&
+        hti_server_of(node)->settings->c.tls_cert_file != NULL) {
+        err =
+            ht_metrics_add(node, certificate_table, 1, read_certificate, node);
     }
     return err == HT_OK ? ht_metrics_add(node, name_table, 1, read_name, node)
                         : err;

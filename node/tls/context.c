@@ -327,6 +327,7 @@ ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
     if (err != HT_OK) {
         goto fail;
     }
+    tls->end = files->cert != NULL ? hti_tls_chain_end(tls->server_cert) : 0;
     *ret_tls = tls;
     return HT_OK;
 fail:

@@ -110,6 +110,7 @@ ht_err hti_tls_conn_new(const struct hti_tls_params *params,
     conn->encryption = params->encryption;
     conn->cert_optional = params->cert_optional;
     conn->pipe.out = params->sink;
+    conn->peer_end = UINT64_MAX;
     conn->rekey_bytes =
         params->rekey_bytes == 0 ? REKEY_BYTES : params->rekey_bytes;
     conn->rekey_at = conn->rekey_bytes;
@@ -273,6 +274,10 @@ static ht_err check_cert(struct hti_tls_conn *conn)
     if (cert != NULL && SSL_get_verify_result(conn->ssl) != X509_V_OK) {
         set_why(conn, "peer's certificate is not valid");
         return HT_ETLS;
+    }
+    if (cert != NULL) {
+        conn->peer_end =
+            hti_tls_earliest_end(SSL_get0_verified_chain(conn->ssl));
     }
     conn->key = NULL;
     conn->mode = HTI_MODE_TLS;
@@ -454,9 +459,7 @@ static bool is_name_or_client(const char *name, const char *uri, size_t len)
            (len == strlen(owner) && memcmp(uri, owner, len) == 0);
 }
 
-/* 1: a URI names the node; 0: there are such URIs, but for other names; -1:
- * there is none. */
-static int uri_matches(X509 *cert, const char *name)
+int hti_tls_uri_matches(X509 *cert, const char *name)
 {
     GENERAL_NAMES *names =
         X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
@@ -506,7 +509,7 @@ ractor_matches(const struct hti_tls_conn *conn, X509 *cert, const char *name)
     if (cert == NULL) {
         return !conn->initiator && conn->cert_optional;
     }
-    uri = uri_matches(cert, name);
+    uri = hti_tls_uri_matches(cert, name);
     if (uri == 0) {
         return false;
     }
@@ -528,5 +531,5 @@ bool hti_tls_cert_matches(const struct hti_tls_conn *conn,
     if (!hardtack) {
         return ractor_matches(conn, cert, name);
     }
-    return cert != NULL && uri_matches(cert, name) == 1;
+    return cert != NULL && hti_tls_uri_matches(cert, name) == 1;
 }

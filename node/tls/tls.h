@@ -112,4 +112,29 @@ bool hti_tls_cert_matches(const struct hti_tls_conn *conn,
 /* The text of the last error. */
 const char *hti_tls_why(const struct hti_tls_conn *conn);
 
+/* ---- validity.c: times are in seconds since 1970 ------------------------ */
+
+/* Returns when the node's own chain expires.  tls must have a certificate. */
+uint64_t hti_tls_end(const struct hti_tls *tls);
+/* Checks the certificate that the node with this name has loaded.  old is what
+ * it replaces, or NULL.  Returns NULL, or a static text that says why peers
+ * will refuse the certificate.  *ret_is_refused says whether old should
+ * therefore be kept. */
+const char *hti_tls_fault(const struct hti_tls *tls,
+                          const struct hti_tls *old,
+                          const char *name,
+                          uint64_t now,
+                          bool *ret_is_refused);
+/* Returns when the peer's chain expires, or UINT64_MAX if it has none. */
+uint64_t hti_tls_peer_end(const struct hti_tls_conn *conn);
+/* Verifies the peer's chain as a new handshake with tls would.  Returns
+ * HT_ETLS if it is refused, and hti_tls_why() then has the reason. */
+HT_MUSTUSE ht_err hti_tls_verify_again(struct hti_tls_conn *conn,
+                                       const struct hti_tls *tls);
+/* Returns whether the connection was made with another certificate of this node
+ * than that of tls, which is valid by now. */
+bool hti_tls_is_outdated(const struct hti_tls_conn *conn,
+                         const struct hti_tls *tls,
+                         uint64_t now);
+
 #endif /* HTI_NODE_TLS_TLS_H */

@@ -64,3 +64,19 @@ tests:
             exp_annotations:
               summary: a supervisor on late has given up, keeps restarting children, or cannot start them
               description: *advice
+  - name: a certificate raises an alert from 14 days before its end until it is renewed
+    interval: 1m
+    input_series:
+      # It ends 14 days after minute 10, and is renewed at minute 21.
+      - series: hardtack_certificate_expiry_time_seconds{instance="a", of="node"}
+        values: 1210200x20 9000000x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: HardtackCertificateExpires, exp_alerts: []}
+      - eval_time: 11m
+        alertname: HardtackCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, of: node}
+            exp_annotations:
+              summary: the certificate of the node on a expires within 14 days
+              description: Replace its files, and reload.
+      - {eval_time: 22m, alertname: HardtackCertificateExpires, exp_alerts: []}

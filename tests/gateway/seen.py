@@ -183,6 +183,7 @@ def alerts(scene):
     """Every metric that the alerts ask for is there, and operations.md says what
     to do at each."""
     types = exported(scene) | {"hardtack_store_postgres_up"}  # alone_scenarios.py reads this one
+    types |= {"hardtack_certificate_expiry_time_seconds"}  # test_secure.c and test_revoke.c read this one
     with open(os.path.join(ROOT, "config", "alerts.yml"), encoding="utf-8") as file:
         rules = file.read()
     asked = {m for e in re.findall(r"expr: (.*)", rules) for m in re.findall(r"\bhardtack_\w+", e)}

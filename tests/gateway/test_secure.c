@@ -216,8 +216,10 @@ TEST(test_certificate_is_reloaded)
     X509 *before, *after;
 
     assert_int_equal(secure_open(&s, TLS1_3_VERSION), 1);
+    assert_int_equal(days_left(gate.node), 30);
     again = make_files(dir, "web", &ca, "DNS:localhost", 60);
     CHECK_OK(ht_gateway_reload(gate.gateway));
+    assert_int_equal(days_left(gate.node), 60);
     assert_int_equal(secure_open(&t, TLS1_3_VERSION), 1);
     before = SSL_get1_peer_certificate(s.tls);
     after = SSL_get1_peer_certificate(t.tls);
