@@ -490,10 +490,15 @@ HT_API int ht_node_fd(ht_node *node);
 HT_API ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms);
 
 /**
- * Reads the files with the cookies (shared secrets) and TLS certificates again,
- * for use in new connections.  The old cookies and certificates stay in force
- * until the reload has finished.  Blocks and fails as ht_node_start() does, but
- * derives keys only for new cookies.  After an error, nothing has changed.
+ * Reads the files with the cookies (shared secrets) and TLS certificates again.
+ * The old ones stay in force until the reload has finished.  The node then
+ * closes each connection whose certificate or role's cookie it would now
+ * refuse.  If its own certificate is new, it moves its links to new
+ * connections.
+ *
+ * Blocks and fails as ht_node_start() does, but derives keys only for new
+ * cookies.  It also returns HT_ETLS if a new certificate has expired or names
+ * another node.  After an error, nothing has changed.
  */
 HT_API ht_err ht_node_reload(ht_node *node);
 /**
