@@ -24,10 +24,16 @@ markdown_extensions:
       slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
 nav:
   - README.md
-  - Start: [tutorial.md, concepts.md, comparison.md]
-  - Program: [actors.md, kinds.md, services.md, calls.md, groups.md, entities.md, data.md, bugs.md, carrying.md, failures.md, postgres.md, kv.md, raft.md, testing.md]
-  - Clients: [gateway.md, logins.md, json.md, grpc.md]
-  - Languages: [cpp.md, python.md, javascript.md, erlang.md]
-  - Operate: [operations.md, containers.md, upgrading.md, security.md, clustering.md, store-operations.md, store-by-hand.md, postgres-alone.md, restoring.md, tracing.md, inspect.md, troubleshooting.md]
-  - Look up: [api.md, metrics.md, limits.md, log.md, performance.md, protocol.md]
-  - Change: [architecture.md]
+  - The core:
+      - Basics: [tutorial.md, concepts.md, actors.md, calls.md, groups.md, clustering.md]
+      - More: [services.md, kinds.md, bugs.md, carrying.md, inspect.md, tracing.md]
+      - Operate: [operations.md, security.md, containers.md, upgrading.md, troubleshooting.md]
+  - Add-ons:
+      - Store: [kv.md, store-operations.md, store-by-hand.md, postgres-alone.md, restoring.md, raft.md]
+      - Entities: [entities.md, data.md, postgres.md, failures.md]
+      - Gateway: [gateway.md, logins.md, json.md, grpc.md, javascript.md]
+      - Languages: [cpp.md, python.md, erlang.md]
+      - Simulator: [testing.md]
+  - Reference:
+      - Look up: [api.md, metrics.md, limits.md, log.md, performance.md, protocol.md, comparison.md]
+      - Change: [architecture.md]

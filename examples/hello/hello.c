@@ -1,5 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hello - an actor that every node of the cluster can call. */
+/* hello - an actor that every node of the cluster can call.  It reads an
+ * argument block, so the command line can call it too:
+ *
+ *   hello cookie &
+ *   hardtack call -n 127.0.0.1:4697 --cookie-file cookie \
+ *       --text World greeter Greet */
 #include <hardtack.h>
 
 #include <stdio.h>

@@ -1,67 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* counter.h - the counter as a protobuf service. */
+/* counter.h - an actor that keeps a number, and has two bugs. */
 #pragma once
 
 #include <hardtack.h>
 
+#include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 
-#include "counter.pb-c.h"
-
-static ht_err counter_init(ht_actor *self, void *arg)
+static ht_err init(ht_actor *self, void *arg)
 {
-    Tutorial__Count *count = malloc(sizeof(*count));
+    int64_t *value = calloc(1, sizeof(*value));
 
     (void)arg;
-    if (count == NULL)
-        return HT_ENOMEM;
-    tutorial__count__init(count);
-    ht_set_state(self, count);
-    return HT_OK;
+    ht_set_state(self, value);
+    return value != NULL ? HT_OK : HT_ENOMEM;
 }
 
-static void counter_terminate(ht_actor *self, const ht_exit *why)
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *method = ht_msg_variant(msg);
+    int64_t *value = ht_state(self);
+    ht_reader in = ht_reader_args(msg);
+    ht_args reply = HT_REPLY_INIT;
+    int32_t amount = 0;
+
+    if (strcmp(method, "Add") == 0)
+        amount = ht_read_i32(&in);
+    else if (strcmp(method, "Crash") == 0)
+        raise(SIGSEGV); /* This stands for the use of a null pointer. */
+    else if (strcmp(method, "Get") != 0)
+        return HT_ENOVARIANT;
+    if (ht_read_end(&in) != HT_OK)
+        return HT_EARGS;
+    *value += amount;
+    ht_args_i64(&reply, *value);
+    ht_args_reply(self, call, &reply);
+    /* A negative count stands for a broken state. */
+    return *value < 0 ? HT_EFAILED : HT_OK;
+}
+
+static void terminate(ht_actor *self, const ht_exit *why)
 {
     (void)why;
     free(ht_state(self));
 }
 
-static void counter_add(Tutorial__Counter_Service *service,
-                        const Tutorial__Change *change,
-                        Tutorial__Count_Closure reply,
-                        void *call)
-{
-    Tutorial__Count *count = ht_state(ht_current());
-
-    (void)service;
-    count->value += change->amount;
-    reply(count, call);
-}
-
-static void counter_get(Tutorial__Counter_Service *service,
-                        const Hardtack__Empty *empty,
-                        Tutorial__Count_Closure reply,
-                        void *call)
-{
-    (void)service;
-    (void)empty;
-    reply(ht_state(ht_current()), call);
-}
-
-static void counter_reset(Tutorial__Counter_Service *service,
-                          const Hardtack__Empty *empty,
-                          Hardtack__None_Closure reply,
-                          void *call)
-{
-    Tutorial__Count *count = ht_state(ht_current());
-
-    (void)service;
-    (void)empty;
-    (void)reply;
-    (void)call;
-    count->value = 0;
-}
-
-/* The macro collects the functions whose names begin with counter_. */
-static const Tutorial__Counter_Service counter_service =
-    TUTORIAL__COUNTER__INIT(counter_);
+static const ht_behavior counter = {
+    .init = init, .handle = handle, .terminate = terminate};

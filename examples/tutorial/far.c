@@ -1,15 +1,6 @@
 /* far.c - a supervisor keeps the counter running on another node. */
-#include <string.h>
-
 #include "counter.h"
 #include "run.h"
-
-static const ht_behavior counter = {
-    .init = counter_init,
-    .handle = ht_serve,
-    .terminate = counter_terminate,
-    .service = &counter_service.base,
-};
 
 static ht_err supervise(ht_node *node)
 {

@@ -1,22 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* step2.c - the counter with typed methods. */
+/* step2.c - a supervisor starts the counter, and restarts it when it ends. */
 #include "counter.h"
 #include "run.h"
 
-static const ht_behavior counter = {
-    .init = counter_init,
-    .handle = ht_serve,
-    .terminate = counter_terminate,
-    .service = &counter_service.base,
-};
-
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
-    ht_actor_spec spec = {.name = "counter", .behavior = &counter};
+    ht_child_spec child = {.actor = {.name = "counter", .behavior = &counter}};
+    ht_supervisor_spec spec = {.children = &child, .children_count = 1};
 
     (void)file;
     (void)ret_part;
-    return ht_spawn(node, &spec, NULL);
+    return ht_supervisor_start(node, &spec, NULL);
 }
 
 int main(int argc, char **argv)

@@ -1,67 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* step3.c - an actor that adds 1 to the counter every second. */
-#include "counter.pb-c.h"
+/* step3.c - an actor that monitors the counter, on whichever node that runs. */
 #include "run.h"
 
-/* This runs in the ticker when the reply, or an error, has arrived. */
-static void on_count(const Tutorial__Count *count, void *arg)
+/* This runs in the watcher when the reply, or an error, has arrived. */
+static void on_count(ht_actor *self, const ht_reply *reply, void *arg)
 {
-    ht_node *node = arg;
-
-    if (count != NULL)
-        ht_node_log(node, HT_LOG_INFO, "TICK", "value=%lld",
-                    (long long)count->value);
-    else
-        ht_node_log(node, HT_LOG_WARN, "MISSED", "err=%s",
-                    ht_errname(ht_stub_error(NULL)));
-}
-
-static ht_err init(ht_actor *self, void *arg)
-{
-    ht_dest to = {.name = "counter"}; /* on any node */
-    ht_stub *stub = NULL;
-    ht_timer_id timer;
-    ht_err err = ht_timer_start(self, 1000, 1000, NULL, &timer);
+    ht_reader in = ht_reader_reply(reply);
+    long long value = ht_read_i64(&in);
 
     (void)arg;
-    if (!err)
-        err = ht_stub_new_dest(ht_actor_node(self), &to,
-                               &tutorial__counter__descriptor, &stub);
-    ht_set_state(self, stub);
+    if (reply->err == HT_OK && ht_read_end(&in) == HT_OK)
+        ht_node_log(ht_actor_node(self), HT_LOG_INFO, "COUNTER-UP",
+                    "value=%lld", value);
+}
+
+/* Monitors and calls the counter.  If there is none, looks again in 100 ms. */
+static ht_err watch(ht_actor *self, void *arg)
+{
+    ht_dest to = {.ref = ht_find(ht_actor_node(self), "counter")};
+    ht_monitor_id monitor;
+    ht_timer_id timer;
+    ht_err err;
+
+    (void)arg;
+    if (ht_ref_is_none(to.ref))
+        return ht_timer_start(self, 100, 0, NULL, &timer);
+    err = ht_monitor(self, to.ref, &monitor);
+    if (!err && ht_ask_async(self, &to, "Get", NULL, 0, on_count, NULL, NULL))
+        ht_node_log(ht_actor_node(self), HT_LOG_WARN, "NO-CALL", "to=counter");
     return err;
 }
 
 static ht_err on_event(ht_actor *self, const ht_event *event)
 {
-    Tutorial__Change change = TUTORIAL__CHANGE__INIT;
-
-    change.amount = 1;
-    if (event->kind == HT_EVENT_TIMER)
-        tutorial__counter__add(ht_stub_service(ht_state(self)), &change,
-                               on_count, ht_actor_node(self));
-    return HT_OK;
-}
-
-static void terminate(ht_actor *self, const ht_exit *why)
-{
-    (void)why;
-    ht_stub_free(ht_state(self));
+    if (event->kind == HT_EVENT_DOWN)
+        ht_node_log(ht_actor_node(self), HT_LOG_WARN, "COUNTER-DOWN", "why=%s",
+                    ht_exit_name(event->u.down.why.kind));
+    return watch(self, NULL);
 }
 
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
-    static const ht_behavior ticker = {
-        .init = init, .on_event = on_event, .terminate = terminate};
-    ht_actor_spec spec = {.name = "ticker", .behavior = &ticker};
+    static const ht_behavior watcher = {.init = watch, .on_event = on_event};
 
     (void)file;
     (void)ret_part;
-    return ht_spawn(node, &spec, NULL);
+    return ht_spawn(node, &(ht_actor_spec){.behavior = &watcher}, NULL);
 }
 
 int main(int argc, char **argv)
 {
-    static const ht_part part = {.name = "the ticker", .start = start};
+    static const ht_part part = {.name = "the watcher", .start = start};
 
     return run(argc, argv, (const ht_part *const[]){&part, NULL});
 }

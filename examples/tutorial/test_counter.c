@@ -19,11 +19,12 @@ static void test(ht_sim *sim, void *arg)
 {
     Tutorial__Change change = TUTORIAL__CHANGE__INIT;
     Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+    ht_dest apples = {.name = "counter/apples"};
     int64_t confirmed = 0, value = 0;
     ht_stub *stub;
 
     (void)arg;
-    HT_SIM_OK(sim, ht_stub_new_name(ht_sim_node(sim, 3), NULL, "counter/apples",
+    HT_SIM_OK(sim, ht_stub_new_dest(ht_sim_node(sim, 3), &apples,
                                     &tutorial__counter__descriptor, &stub));
     change.amount = 1;
     for (int i = 0; i < CALLS; i++) {

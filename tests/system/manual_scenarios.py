@@ -3,7 +3,8 @@
 
 The files and the commands come from the pages.  In a `console` block, a line
 that begins with "$ " is a command, and the lines after it are its output, in
-which "..." stands for any text.  A free port replaces the pages' port 4697.
+which "..." stands for any text.  A command whose output begins with
+"hardtack: " must fail.  A free port replaces the pages' port 4697.
 """
 import contextlib
 import os
@@ -19,7 +20,7 @@ from harness import LIMIT_S, ROOT, Failed, contains, named_scenario, until
 
 FILE = re.compile(r"^<!-- copy of (\S+) -->\n```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 # These commands change nothing, so they are repeated until the cluster has got that far.
-READS = re.compile(r"grep |hardtack nodes|hardtack kinds|hardtack call .* (Get|Greet)$")
+READS = re.compile(r"grep |cat |hardtack (nodes|kinds|subprocesses)|hardtack call .* (Get|Get '\[\]'|Greet)$")
 END = "end of the command, status "
 
 
@@ -65,7 +66,7 @@ def commands(page):
 
 def check(terminal, command, output):
     pattern = ".*".join(map(re.escape, output.split("..."))) if output else ".*"
-    status = 128 + signal.SIGKILL if command.startswith("kill -KILL") else 0
+    status = 128 + signal.SIGKILL if command.startswith("kill -KILL") else int(output.startswith("hardtack: "))
     got = None
 
     def works():
@@ -85,8 +86,13 @@ def check(terminal, command, output):
     raise Failed(f"{command}: status {got[0]}, expected {output!r}, got:\n{got[1]}\n{got[2]}\n{logs}")
 
 
+def read(name, port):
+    return (ROOT / name).read_text(encoding="utf-8").replace("4697", str(port))
+
+
 def follow(scene, name):
-    page = (ROOT / name).read_text(encoding="utf-8").replace("4697", str(scene.reserve_port()))
+    """Returns the reader's terminal, as the page leaves it."""
+    page = read(name, scene.reserve_port())
     terminal = Terminal(scene)
     count = 0
     for command, output in commands(page):
@@ -96,7 +102,7 @@ def follow(scene, name):
             terminal.type(f"rm -f {log[1]}")
         check(terminal, command, output)
         if log:
-            check(terminal, f"grep HT-NODE-READY {log[1]}", "")
+            check(terminal, f"grep -E 'HT-NODE-READY|^ready$' {log[1]}", "")
         if command.startswith("mkdir "):
             folder = Path(terminal.type("pwd")[1])
             for path, text in FILE.findall(page):
@@ -105,11 +111,18 @@ def follow(scene, name):
     if count == 0:
         raise Failed(f"{name} has no commands")
     scene.note = f"{count} commands"
+    return terminal
 
 
 @named_scenario("manual_readme")
 def readme(scene):
-    follow(scene, "README.md")
+    terminal = follow(scene, "README.md")
+    # The README's folder has a third program, whose first comment gives these commands.
+    port = scene.reserve_port()
+    scene.write("hello/hello.c", read("examples/hello/hello.c", port))
+    check(terminal, "cc -o hello hello.c $(pkg-config --cflags --libs hardtack)", "")
+    check(terminal, "./hello cookie 2>hello.log &", "")
+    check(terminal, f"hardtack call -n 127.0.0.1:{port} --cookie-file cookie --text World greeter Greet", "Ahoy, World!")
 
 
 @named_scenario("manual_tutorial")
