@@ -52,7 +52,8 @@ LIMITS = [
           "so may overtake messages that are waiting for that task's actor."),
     Limit(Cells("*-spawn-* *", "*0.3.0*"), "docs/upgrading.md", "Such a node offers no [kinds](kinds.md)"),
     Limit(Cells("* from operator", "in memory*"), "docs/inspect.md", "The commands need a real node."),
-    Limit(Cells("inspect-*", "* to 0.3.0"), "docs/inspect.md", "`ht_inspect_wait()` and `ht_inspect_async()` give `HT_EUNSUPPORTED`."),
+    Limit(Cells("inspect-*", "* to 0.3.0"), "docs/upgrading.md",
+          "`ht_inspect_wait()` and `ht_inspect_async()` give `HT_EUNSUPPORTED`."),
     Limit(Cells("waiting-*|inspect-*", "0.3.0 to *"), "docs/upgrading.md", "A program that runs in such a node cannot use the newer functions"),
     Limit(Cells("*-name *|*-unlisted *|forwarded-*|item-*|stop *|kill *|drain *", "0.3.0 to *"), "docs/upgrading.md",
           "A node of release 0.3.0 or earlier does not keep this order for what it sends to a name, nor for its "
