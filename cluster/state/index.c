@@ -47,7 +47,8 @@ void hti_link_reindex(struct hti_link *link)
 {
     struct hti_index *index = &link->cluster->index;
     bool attached = link->peer != NULL;
-    bool resumable = attached && link->outlives && !link->has_role;
+    bool resumable =
+        attached && link->outlives && !link->has_role && !link->hidden;
 
     put(link, HTI_LINKS_RESUMABLE, resumable);
     put(link, HTI_LINKS_SILENT,

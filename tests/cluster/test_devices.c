@@ -225,6 +225,23 @@ TEST(test_a_hidden_node_resumes_only_if_it_is_told_to)
     }
 }
 
+/* Otherwise a fleet that loses its network would delay the news that a member
+ * is down. */
+TEST(test_silent_clients_do_not_make_their_hub_feel_cut_off)
+{
+    const struct pipe_opts opts = {.hidden = true, .resumes_if_hidden = true};
+    struct pipe_node *client;
+
+    start((struct pipe_opts){0});
+    client = pipe_start(w, "client", &opts);
+    dial(device, "hub:1", (struct hti_link_times){0});
+    dial(client, "hub:1", (struct hti_link_times){0});
+    fall_silent();
+    pipe_stall(client, hub, true);
+    pipe_run(w, 5100);
+    assert_int_equal(hti_rt_find_node(hub->node, "device@test"), 0);
+}
+
 /* The hub forgets a hidden node with its link, and so its generation too. */
 TEST(test_a_hidden_node_learns_at_once_that_it_was_given_up)
 {
