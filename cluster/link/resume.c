@@ -75,6 +75,13 @@ static bool can_carry(const struct hti_link *new_link,
                   hti_session_peer(link->session)->role) == 0;
 }
 
+/* A peer forgets a hidden node with its link.  If nothing has come from that
+ * peer, it could take the old stream for a new one, and handle it twice. */
+static bool may_be_forgotten(const struct hti_link *link)
+{
+    return link->cluster->config.hidden && link->is_broken && is_new(link);
+}
+
 /* The acceptor knows what the peer has said, and answers with the generation
  * that holds. */
 static ht_err answer(const struct hti_link *new_link,
@@ -119,7 +126,8 @@ ht_err hti_resume_state(void *arg,
     }
     if (known.link != NULL && new_link->mode < known.link->mode) {
         err = HT_EDUPLICATE; /* never go on with less protection */
-    } else if (known.link != NULL && !can_carry(new_link, known.link)) {
+    } else if (known.link != NULL && (!can_carry(new_link, known.link) ||
+                                      may_be_forgotten(known.link))) {
         ret_local->generation++;
     } else if (known.link != NULL) {
         ret_local->received = known.link->received;

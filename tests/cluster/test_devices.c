@@ -255,4 +255,30 @@ TEST(test_a_hidden_node_learns_at_once_that_it_was_given_up)
     }
 }
 
+static bool knows_hub(void *arg)
+{
+    (void)arg;
+    return hti_rt_find_node(device->node, "hub@test") != 0;
+}
+
+TEST(test_a_hub_that_has_forgotten_a_hidden_node_handles_nothing_twice)
+{
+    const struct hti_target target = {
+        .address = "hub:1", .encryption = HT_ENCRYPT_NONE, .times = thrifty};
+
+    start((struct pipe_opts){.hidden = true, .resumes_if_hidden = true});
+    pipe_set_latency(w, 10);
+    CHECK_OK(hti_cluster_connect(device->cluster, &target, false, NULL, NULL));
+    CHECK(pipe_until(w, knows_hub, NULL, 1000));
+    pipe_stall(hub, device, true);
+    CHECK_OK(ht_cast_name(device->node, "hub@test", "server", "Once", NULL, 0));
+    pipe_run(w, 100);
+    assert_int_equal(at_hub.casts, 1);
+    pipe_leave(device, hub);
+    pipe_stall(hub, device, false);
+    pipe_run(w, 5000);
+    CHECK(link_of(device, "hub@test") != NULL);
+    assert_int_equal(at_hub.casts, 1);
+}
+
 CHECK_MAIN(NULL, end)
