@@ -63,22 +63,28 @@ void hti_heartbeat_start(struct hti_session *s, uint64_t now_ms)
     s->heartbeat.forgiven_ms = UINT64_MAX; /* never */
 }
 
-void hti_session_set_times(struct hti_session *s,
+bool hti_session_set_times(struct hti_session *s,
                            uint64_t now_ms,
                            uint32_t heartbeat_ms,
                            uint32_t silence_ms)
 {
     struct hti_heartbeat *hb = &s->heartbeat;
+    bool has_changed = false;
 
     if (heartbeat_ms != 0 && heartbeat_ms != hb->heartbeat_ms) {
         hb->heartbeat_ms = heartbeat_ms;
         hb->next_ping_ms = next_ping_after(s, now_ms);
+        has_changed = true;
     }
     if (silence_ms != 0 && silence_ms != hb->silence_ms) {
         hb->silence_ms = silence_ms;
-        /* A shorter limit must not punish the silence that was allowed. */
+        has_changed = true;
+    }
+    /* New times must not punish the silence that the old ones have allowed. */
+    if (has_changed) {
         s->received_ms = now_ms;
     }
+    return has_changed;
 }
 
 static uint64_t fine_us(const struct hti_session *s)

@@ -303,8 +303,9 @@ HT_MUSTUSE ht_err hti_session_filled(struct hti_session *session,
  * acceptor closed after our proof, and a wrong cookie cannot be ruled out.  A
  * session that was closed before keeps its reason. */
 ht_err hti_session_end(struct hti_session *session);
-/* Replaces the times of hti_session_config.  0 keeps the present value. */
-void hti_session_set_times(struct hti_session *session,
+/* Replaces the times of hti_session_config.  0 keeps the present value.
+ * Returns whether a time has changed.  The silence then counts from now. */
+bool hti_session_set_times(struct hti_session *session,
                            uint64_t now_ms,
                            uint32_t heartbeat_ms,
                            uint32_t silence_ms);

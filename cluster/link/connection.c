@@ -517,8 +517,11 @@ ht_err hti_link_conn_tick(struct hti_link_conn *conn,
     }
     err = hti_link_enter(link, now_ms);
     if (err == HT_OK) {
-        hti_session_set_times(link->session, now_ms, link->heartbeat_ms,
-                              link->silence_ms);
+        if (hti_session_set_times(link->session, now_ms, link->heartbeat_ms,
+                                  link->silence_ms) &&
+            !link->is_broken) {
+            link->heard_ms = now_ms;
+        }
         listen_for_silence(conn, now_ms);
         err = hti_session_tick(link->session, now_ms, ret_deadline_ms);
     }

@@ -120,7 +120,8 @@ TEST(test_a_peer_cannot_lengthen_the_times)
 TEST(test_the_times_of_a_role_change_while_its_link_is_up)
 {
     start((struct pipe_opts){.cookie = ROLE_COOKIE});
-    dial(device, "hub:1", thrifty);
+    /* The device's own pings would hide a silence. */
+    dial(device, "hub:1", (struct hti_link_times){3600000, 7200000});
     set_role_times(thrifty);
     CHECK(idle_bytes("device@test") < 2000);
     pipe_run(w, 30000);
