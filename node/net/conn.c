@@ -311,7 +311,7 @@ void hti_conn_close(struct hti_conn *conn, ht_err why, const char *text)
     }
     /* Write the last frames of a handshake, as far as the socket takes them at
      * once. */
-    if (linked && why != HT_ENOCONN) {
+    if (linked && why != HT_ENOCONN && !conn->is_revoked) {
         (void)hti_conn_send_cipher(conn); /* what TLS says of a bad record */
         while (hti_conn_flush(conn) == HTI_FLUSH_MORE) {
         }

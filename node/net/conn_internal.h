@@ -62,6 +62,7 @@ struct hti_conn {
      * the connection was last checked. */
     struct hti_loop_timer review_timer;
     unsigned reviewed;
+    bool is_revoked; /* Its peer gets nothing more, not even when it closes. */
 
     struct hti_tls_conn *tls; /* NULL: plaintext */
     struct hti_stream left;   /* TLS: ciphertext that the socket did not take */

@@ -25,6 +25,7 @@ static void revoke_conn(struct hti_conn *conn, ht_err why, const char *text)
                            HT_LOG_WARN, "HT-CONN-REVOKED",
                            "peer=%s err=%s text=\"%s\"", conn->address,
                            ht_errname(why), text);
+    conn->is_revoked = true;
     hti_conn_close(conn, why, text);
 }
 
