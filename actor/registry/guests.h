@@ -17,9 +17,18 @@
 #ifndef HTI_ACTOR_REGISTRY_GUESTS_H
 #define HTI_ACTOR_REGISTRY_GUESTS_H
 
+#include <string.h>
+
 #include "actor/registry/directory.h"
 
 #define HTI_SCOPE_GUESTS HTI_SYSTEM_PREFIX "guests"
+
+/* A guest must stay in its group for as long as it has its name, also when it
+ * leaves all other groups or is carried to another process. */
+static inline bool hti_marks_guests(const char *scope)
+{
+    return strcmp(scope, HTI_SCOPE_GUESTS) == 0;
+}
 
 /* Returns whether the text before the first colon is the name of this node, or
  * of a trusted node that is or was connected to it.  The host is left out. */

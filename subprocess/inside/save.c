@@ -10,6 +10,7 @@
 
 #include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/registry/guests.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/timer.h"
 #include "actor/supervise/deputy.h"
@@ -173,6 +174,14 @@ static void list_names(ht_actor *self, struct hti_bytes *list)
     pthread_mutex_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, ht_self(self));
     if (actor != NULL) {
+        /* Other nodes must know a guest as such before they find its name. */
+        LIST_FOREACH (member, &actor->members, of_actor) {
+            const struct hti_dir_group *group = member->key.group;
+
+            if (hti_marks_guests(group->key)) {
+                put_entry(list, "g", group->key, group->group);
+            }
+        }
         TAILQ_FOREACH (name, &actor->names, of_actor) {
             if (!name->private) {
                 put_entry(list, "n", "", name->text);

@@ -10,6 +10,7 @@
  *
  * A group that has only one member is empty while that restarts.  So that
  * member stays in the group until it is stopped. */
+#include "actor/registry/guests.h"
 #include "subprocess/parent/state.h"
 
 /* No child stays in a group for longer, since its successor may never come. */
@@ -65,11 +66,12 @@ relieve(struct hti_relay *relay, struct hti_stand_in *s, bool is_late)
     }
     for (; member != NULL; member = next) {
         next = LIST_NEXT(member, of_actor);
-        if (member->key.group->count > 1) {
+        if (member->key.group->count > 1 &&
+            !hti_marks_guests(member->key.group->key)) {
             leave(relay, member);
         }
     }
-    if (s->relief == HTI_RELIEF_LAST &&
+    if (s->relief == HTI_RELIEF_LAST && !is_late &&
         groups_of(relay->node, s->pid) != NULL) {
         relay->is_relieving = true;
     } else {

@@ -5,6 +5,8 @@
 #include <hardtack/node.h>
 
 #include "actor/registry/guests.h"
+#include "actor/registry/kin.h"
+#include "actor/state/state.h"
 #include "addons/entity/data/data.h"
 #include "addons/store/kv/member/member.h"
 #include "proto/admin/inspect.pb-c.h"
@@ -137,6 +139,12 @@ TEST(test_a_destination_passes_over_a_guest_that_names_a_node)
     CHECK_OK(ht_group_join(host, HTI_SCOPE_GUESTS, "user:17", user));
     assert_string_equal(who_answers(name), "real");
     assert_string_equal(who_answers("user:17"), "user");
+
+    /* A drain or an upgrade takes a child out of its groups. */
+    pthread_mutex_lock(&host->directory->lock);
+    CHECK(!hti_dir_leave_groups(host->directory, child.pid));
+    pthread_mutex_unlock(&host->directory->lock);
+    assert_string_equal(who_answers(name), "real");
 }
 
 /* ---- methods for administrators ----------------------------------------- */
