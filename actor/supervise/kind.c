@@ -424,8 +424,11 @@ static void confirm(struct child *child, ht_bytes args)
     }
 }
 
-/* A link that is not one-way shows that its other actor may stop the child. */
-static bool may_stop(ht_node *node, ht_ref from, uint64_t pid)
+/* A link that is not one-way shows that the actor which has made it may stop
+ * the child.  A link that the child has made shows nothing, unless the child is
+ * the successor of a carried one, which links to its deputy. */
+static bool
+may_stop(ht_node *node, ht_ref from, const ht_actor *a, uint64_t pid)
 {
     const struct hti_relation_key key = {
         HTI_RELATION_LINK, from, {node->local_handle, pid}, 0};
@@ -434,7 +437,9 @@ static bool may_stop(ht_node *node, ht_ref from, uint64_t pid)
 
     pthread_mutex_lock(&node->lock);
     link = hti_relation_find(node, &key);
-    may = link != NULL && !link->one_way;
+    may = link != NULL && !link->one_way &&
+          (ht_ref_equal(link->ends[0].ref, from) ||
+           (a->traits & HTI_TRAIT_FAR_CHILD) != 0);
     pthread_mutex_unlock(&node->lock);
     return may;
 }
@@ -447,7 +452,7 @@ static void drain(ht_actor *self, ht_ref from, uint64_t pid, ht_call call)
     const ht_actor *a = hti_actor_find(node, pid);
     bool is_busy = false;
 
-    if (a != NULL && may_stop(node, from, pid)) {
+    if (a != NULL && may_stop(node, from, a, pid)) {
         pthread_mutex_lock(&node->directory->lock);
         is_busy = hti_dir_leave_groups(node->directory, pid);
         pthread_mutex_unlock(&node->directory->lock);
@@ -665,6 +670,9 @@ ht_err hti_kind_adopt(ht_actor *self, const char *kind, ht_ref deputy)
                                       .end = child_end},
                             .kind = found};
     self->birth = &child->birth;
+    if (child->birth.supervised) {
+        self->traits |= HTI_TRAIT_FAR_CHILD;
+    }
     return child->birth.supervised ? ht_link(self, deputy) : HT_OK;
 }
 
