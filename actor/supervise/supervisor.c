@@ -83,6 +83,7 @@ struct end {
     /* The subprocess whose crash was the cause, or zeros. */
     uint64_t node;
     unsigned process;
+    uintptr_t child; /* It is only compared. */
 };
 
 struct supervisor {
@@ -311,6 +312,7 @@ static struct end end_of(const struct supervisor *sup,
     if (why->kind == HT_EXIT_FAILED &&
         strstr(why->text, HTI_CRASHED_WITH) != NULL) {
         hti_child_health_read(child->health, &facts);
+        end.child = (uintptr_t)child;
         end.node = facts.real.node;
         end.process = hti_pid_process(facts.real.pid);
     }
@@ -318,7 +320,9 @@ static struct end end_of(const struct supervisor *sup,
 }
 
 /* Returns whether the crash that has caused an end was counted with another
- * child.  The next process of a subprocess has another number. */
+ * child.  The next process of a subprocess has another number.  One crash
+ * cannot end a child twice, so such a child only passes on the reason of a
+ * crash. */
 static bool is_counted(const struct supervisor *sup, struct end end)
 {
     for (uint64_t back = 1;
@@ -331,7 +335,7 @@ static bool is_counted(const struct supervisor *sup, struct end end)
             break;
         }
         if (earlier->node == end.node && earlier->process == end.process) {
-            return true;
+            return earlier->child != end.child;
         }
     }
     return false;
