@@ -148,8 +148,7 @@ static bool is_ended_by_others(ht_node *node, const ht_actor *a, uint64_t pid)
     pthread_mutex_lock(&node->lock);
     if (hti_actor_tie(node, pid)) {
         link.target.pid = a->parent;
-        linked = hti_actor_find(node, a->parent) != NULL &&
-                 hti_relation_find(node, &link) != NULL;
+        linked = hti_relation_find(node, &link) != NULL;
     }
     pthread_mutex_unlock(&node->lock);
     return linked;
