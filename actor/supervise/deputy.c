@@ -147,7 +147,8 @@ static bool ask_to_drain(ht_actor *self, uint64_t now_ms)
 }
 
 /* Takes the next step of a stop.  A spawn that is under way is awaited, because
- * the child's init may be running.  A request fails if the child has begun to
+ * the child's init may be running, but not when the node stops, where those
+ * waits would add up.  A request fails if the child has begun to
  * end, but its link will still report that end. */
 static void press(ht_actor *self)
 {
@@ -164,7 +165,7 @@ static void press(ht_actor *self)
         d->kill_ms = d->shutdown_ms != HT_INFINITE ? now_ms + d->shutdown_ms
                                                    : UINT64_MAX;
     }
-    if (ht_ref_is_none(d->child) && !d->is_spawning) {
+    if (ht_ref_is_none(d->child) && (!d->is_spawning || self->node->stopping)) {
         end(self, why.kind, why.text);
     } else if (now_ms >= d->kill_ms) {
         (void)ht_kill(self->node, d->child);
