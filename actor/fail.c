@@ -34,7 +34,8 @@ ht_err ht_actor_fail(ht_actor *self, const char *text)
         return HT_EINVAL;
     }
     (void)hti_directory_name(self->node->directory, self->self_pid, name);
-    if (self->birth == NULL || !self->birth->is_convertible) {
+    if (self->birth == NULL || !self->birth->is_convertible ||
+        self->lifecycle != HTI_LIFECYCLE_STARTING) {
         ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED",
                     "actor=\"%s\" pid=%llu text=\"%s\"",
                     hti_actor_title(self->node, self->self_pid, name, title),
