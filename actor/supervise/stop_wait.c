@@ -16,8 +16,9 @@
 enum kinship {
     UNRELATED,
     ANCESTOR, /* The wait ends when its terminate has run. */
-    /* It is beside the caller's supervisor, in another process, and may be an
-     * ancestor.  The wait is cancelled when the caller is told to stop. */
+    /* It is in another process, and may be an ancestor, because the caller's
+     * branch is supervised from outside.  The wait is cancelled when the caller
+     * is told to stop. */
     PERHAPS_ANCESTOR,
 };
 
@@ -31,22 +32,30 @@ struct ending {
     bool ended;
 };
 
+static bool share_process(ht_ref a, ht_ref b)
+{
+    return a.node == b.node && hti_pid_process(a.pid) == hti_pid_process(b.pid);
+}
+
 static enum kinship kinship_of(const ht_actor *caller, ht_ref ref)
 {
-    const struct hti_kind_birth *birth = caller->birth;
-    uint64_t pid = caller->self_pid;
+    const ht_node *node = caller->node;
+    const ht_actor *root;
+    uint64_t pid = caller->self_pid, owner;
 
-    while (hti_is_local(caller->node, ref) &&
-           (pid = hti_actor_owner(caller->node, pid)) != 0) {
-        if (pid == ref.pid) {
+    while ((owner = hti_actor_owner(node, pid)) != 0) {
+        if (hti_is_local(node, ref) && owner == ref.pid) {
             return ANCESTOR;
         }
+        pid = owner;
     }
-    return birth != NULL && birth->supervised &&
-                   (caller->traits & HTI_TRAIT_OWNED) == 0 &&
-                   birth->spawner.node == ref.node &&
-                   hti_pid_process(birth->spawner.pid) ==
-                       hti_pid_process(ref.pid)
+    root = hti_slot_of(node, pid);
+    if ((root->traits & HTI_TRAIT_FAR_CHILD) == 0) {
+        return UNRELATED;
+    }
+    /* Only the root's own thread may read where its supervisor is. */
+    return (root == caller ? share_process(caller->birth->spawner, ref)
+                           : !share_process(ht_self(caller), ref))
                ? PERHAPS_ANCESTOR
                : UNRELATED;
 }

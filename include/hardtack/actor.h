@@ -511,8 +511,8 @@ HT_API ht_err ht_drain(ht_node *node, ht_ref ref);
  * call this function.
  *
  * An actor that stops its own ancestor waits only for that ancestor's terminate
- * callback.  A supervised child (kind.h) that waits for an actor in the process
- * of its remote supervisor gets HT_ECANCELLED once it is told to stop itself.
+ * callback.  Below a remote supervisor (kind.h), a wait for what may be an
+ * ancestor elsewhere fails with HT_ECANCELLED once the caller is told to stop.
  *
  * Returns HT_OK, even if the actor had already ended.  HT_ETIMEDOUT means that
  * the actor has not ended yet, but still will.  HT_ENOCONN means that the
