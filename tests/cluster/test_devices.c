@@ -235,8 +235,8 @@ TEST(test_silent_clients_do_not_make_their_hub_feel_cut_off)
 
     start((struct pipe_opts){0});
     client = pipe_start(w, "client", &opts);
-    dial(device, "hub:1", (struct hti_link_times){0});
-    dial(client, "hub:1", (struct hti_link_times){0});
+    dial(device, "hub:1", thrifty);
+    dial(client, "hub:1", thrifty);
     fall_silent();
     pipe_stall(client, hub, true);
     pipe_run(w, 5100);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_carry.c - upgrades that carry actors, one case at a time. */
 #include "actor/inspect/inspect.h"
+#include "actor/registry/guests.h"
 #include "subprocess/parent/state.h"
 #include "tests/relay/cell.h"
 
@@ -126,6 +127,23 @@ TEST(test_state_names_groups_and_refs_move)
     CHECK(ht_ref_equal(ht_find(caller.node, "second"), x()));
     assert_int_equal(ht_group_members(caller.node, "s", "g", &first, 1), 1);
     assert_int_equal(first.pid, x_in(new)->friend.pid);
+}
+
+TEST(test_a_guest_stays_one)
+{
+    ht_ref guest;
+
+    CHECK_OK(ht_register(old->node, "user:17", unnamed));
+    CHECK_OK(ht_group_join(old->node, HTI_SCOPE_GUESTS, "user:17", unnamed));
+    upgrade();
+    run(60);
+    pipe_process_stop(old);
+    old = NULL;
+    settle();
+    assert_int_equal(
+        ht_group_members(caller.node, HTI_SCOPE_GUESTS, "user:17", &guest, 1),
+        1);
+    CHECK(ht_ref_equal(guest, ht_find(caller.node, "user:17")));
 }
 
 TEST(test_a_stashed_call_moves_and_an_open_call_fails)

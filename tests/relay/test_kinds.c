@@ -17,6 +17,8 @@ static struct {
     ht_ref ref, spawner;
     uint64_t deputy; /* the pid of its spawner, if a supervisor has it */
     char ends[256];
+    ht_ref root; /* which the leaf of a branch stops */
+    ht_err stopped_root;
 } children;
 
 static ht_spawned latest;
@@ -28,6 +30,27 @@ static bool is(ht_actor *self, const char *word)
     ht_bytes args = ht_spawn_args(self);
 
     return args.len == strlen(word) && memcmp(args.data, word, args.len) == 0;
+}
+
+static ht_err stop_the_root(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    children.stopped_root =
+        ht_stop_wait(ht_actor_node(self), children.root, NULL, HT_INFINITE);
+    return HT_OK;
+}
+
+static ht_err start_branch(ht_node *node)
+{
+    static const ht_behavior behavior = {.handle = stop_the_root};
+    const ht_child_spec leaf = {
+        .id = "leaf",
+        .actor = {.name = "leaf", .behavior = &behavior, .waits = true}};
+    ht_ref branch;
+
+    return ht_supervisor_start(
+        node, &(ht_supervisor_spec){.children = &leaf, .children_count = 1},
+        &branch);
 }
 
 /* The arguments say how the child behaves. */
@@ -54,6 +77,9 @@ static ht_err child_init(ht_actor *self, void *arg)
     if (is(self, "crew")) {
         return ht_group_join(children.node, NULL, "crew", children.ref);
     }
+    if (is(self, "branch")) {
+        return start_branch(children.node);
+    }
     if (is(self, "tied")) {
         return ht_link(self, lost);
     }
@@ -72,6 +98,12 @@ static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
     if (strcmp(ht_msg_variant(msg), "Fail") == 0) {
         return HT_EIO;
+    }
+    if (strcmp(ht_msg_variant(msg), "Repeat") == 0) {
+        return ht_actor_fail(self, "other" HTI_CRASHED_WITH "SIGSEGV");
+    }
+    if (strcmp(ht_msg_variant(msg), "Link") == 0) {
+        return ht_link(self, ht_msg_from(msg));
     }
     if (strcmp(ht_msg_variant(msg), "Keep") == 0) {
         return ht_call_watch(self, call, ignore_change, NULL, NULL);
@@ -641,6 +673,35 @@ TEST_WITH(test_each_crash_of_a_subprocess_counts_once, two_nodes, stop_scene)
     SAW(&a, "exit:failed ");
 }
 
+TEST_WITH(test_the_reason_of_another_crash_counts_each_time,
+          two_nodes,
+          stop_scene)
+{
+    place_b = SHOP;
+    offer(0);
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_PERMANENT, "one", NULL);
+    for (unsigned i = 0; i < 2; i++) {
+        SAW(&a, "");
+        CHECK_OK(ht_cast(a.node, first_child(), "Repeat", NULL, 0));
+        run(500);
+    }
+    SAW(&a, "exit:failed ");
+}
+
+TEST_WITH(test_a_grandchild_does_not_wait_for_its_own_end,
+          two_nodes,
+          stop_scene)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "branch", NULL);
+    children.root = ref_for(children.node, &a);
+    CHECK_OK(
+        ht_cast(children.node, ht_find(children.node, "leaf"), "Go", NULL, 0));
+    run(100);
+    CHECK_ERR(children.stopped_root, HT_ECANCELLED);
+    assert_string_equal(children.ends, "branch:shutdown ");
+}
+
 EVERYWHERE(a_transient_child_stays_down_after_a_linked_shutdown)
 {
     lost = witness_at(&b, place_b, NULL);
@@ -673,6 +734,26 @@ TEST_WITH(test_only_a_linked_actor_can_drain_a_child, two_nodes, stop_scene)
         CHECK_OK(ht_group_pick(a.node, NULL, "crew", false, &member));
         CHECK(ht_ref_equal(member, latest.ref) == !links);
     }
+}
+
+TEST_WITH(test_a_server_that_links_to_its_client_cannot_be_drained_by_it,
+          two_nodes,
+          stop_scene)
+{
+    struct hti_spawn_request request = {.step = HTI_SPAWN_DRAIN};
+    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
+
+    offer(0);
+    spawn((ht_remote_spec){0}, "crew");
+    request.token = latest.ref.pid;
+    AS(&a, CHECK_OK(ht_cast(a.node, latest.ref, "Link", NULL, 0)));
+    settle();
+    AS(&a, CHECK_OK(ht_call_async(
+               self, ht_find(a.node, HTI_KIND_PREFIX "worker"), HTI_KIND_SPAWN,
+               bytes, hti_spawn_request_write(bytes, &request), 1000,
+               note_reply, NULL, NULL)));
+    settle();
+    assert_int_equal(ht_group_members(a.node, NULL, "crew", NULL, 0), 1);
 }
 
 /* One child has a call open, which keeps the old process from ending. */
