@@ -411,7 +411,8 @@ hti_link_conn_filled(struct hti_link_conn *conn, uint64_t now_ms, size_t n)
 /* Notes a sign of life that brings no bytes for the session yet. */
 static void heard_on(struct hti_link_conn *conn, uint64_t now_ms)
 {
-    conn->used_ms = conn->link->heard_ms = now_ms;
+    conn->used_ms = now_ms;
+    conn->link->heard_ms = now_ms;
     hti_session_heard(conn->link->session, now_ms);
     heard(conn->link);
 }
