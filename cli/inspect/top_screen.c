@@ -426,7 +426,7 @@ print_actors(const struct top_screen *screen, const view_reply *view, FILE *out)
     static const char *const headers[] = {
         [TOP_BY_HANDLED] = "BY MESSAGES|NODE|" FIGURES "|>BUSY",
         [TOP_BY_MAILBOX] = "BY MAILBOX|NODE|" FIGURES "|>BUSY",
-        [TOP_BY_BUSY] = "BY BUSY TIME|NODE|>BUSY|" FIGURES};
+        [TOP_BY_BUSY] = ("BY BUSY TIME|NODE|>BUSY|" FIGURES)};
     size_t count;
     Hardtack__Dashboard__Actor **rows = actors_of(screen, view, &count);
     struct table table;
