@@ -16,7 +16,7 @@ from pathlib import Path
 
 import table
 from harness import Skipped, contains, equal, scenario, until
-from harness.subprocesses import NO_CORE, expect_faults, in_background, outcome
+from harness.subprocesses import NO_CORE, expect_faults, in_background, is_sanitized, outcome
 from table import Cells, Limit
 
 
@@ -29,6 +29,8 @@ class Placement:
 def section(scene, language, args, is_isolated):
     name, plugin = args.split()[0], os.path.join(scene.build, "tests/cross/supervisors_plugin.so")
     if language == "python":
+        if is_sanitized(scene):
+            raise Skipped("a plain interpreter cannot load a package that has a sanitizer")
         if not os.path.isdir(scene.build + "/python/hardtack"):
             raise Skipped("the Python package is not built")
         scene.env["PYTHONPATH"] = scene.build + "/python"
