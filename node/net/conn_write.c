@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/os/clock.h"
 #include "node/os/socket.h"
 
 /* The limit for waiting ciphertext: what one flush makes, and some answers of
@@ -43,8 +44,13 @@ static size_t total_of(const struct iovec *iov, unsigned count)
 /* Returns the number of chunks, as hti_link_conn_peek(); -1: see errno. */
 static int peek(struct hti_conn *conn, struct iovec iov[IOVECS_MAX])
 {
-    int count = hti_link_conn_peek(conn->link_conn, iov, IOVECS_MAX);
+    int count;
 
+    /* The link asks for the time at each call that leaves, and one reading
+     * serves them all. */
+    hti_clock_stop_recent(true);
+    count = hti_link_conn_peek(conn->link_conn, iov, IOVECS_MAX);
+    hti_clock_stop_recent(false);
     if (count < 0) {
         errno = ENOMEM;
         return -1;
