@@ -43,7 +43,7 @@ static ht_err stop_the_root(ht_actor *self, const ht_msg *msg, ht_call call)
 static ht_err start_branch(ht_node *node)
 {
     static const ht_behavior behavior = {.handle = stop_the_root};
-    const ht_child_spec leaf = {
+    static const ht_child_spec leaf = {
         .id = "leaf",
         .actor = {.name = "leaf", .behavior = &behavior, .waits = true}};
     ht_ref branch;
