@@ -83,7 +83,7 @@ struct end {
     /* The subprocess whose crash was the cause, or zeros. */
     uint64_t node;
     unsigned process;
-    uintptr_t child; /* It is only compared. */
+    uintptr_t child; /* This address of the child is never dereferenced. */
 };
 
 struct supervisor {

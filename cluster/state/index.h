@@ -19,7 +19,7 @@ struct hti_link;
 /* The sets of attached links that the index keeps. */
 enum hti_link_set {
     HTI_LINKS_RESUMABLE, /* They can resume, and lead to members. */
-    HTI_LINKS_SILENT,    /* Of those, the ones whose connection is silent. */
+    HTI_LINKS_SILENT,    /* They are resumable, and their peer is silent. */
     HTI_LINKS_WITNESS,   /* Their peer can be asked about other peers. */
     HTI_LINKS_DIALABLE,  /* Other nodes may be told to dial their peer. */
     HTI_LINKS_OUTDATED,  /* They move to a new connection; see link/renew.c. */

@@ -40,7 +40,7 @@ struct hti_allow_section {
     size_t targets_count;
 };
 struct hti_role_section {
-    ht_role role; /* Its name is the label. */
+    ht_role role; /* The role's name is the label of the section. */
     uint32_t heartbeat_ms, silence_ms;
 };
 

@@ -62,7 +62,7 @@ struct hti_conn {
      * the connection was last checked. */
     struct hti_loop_timer review_timer;
     unsigned reviewed;
-    bool is_revoked; /* Its peer gets nothing more, not even when it closes. */
+    bool is_revoked; /* The node sends no more bytes, not even at the close. */
 
     struct hti_tls_conn *tls; /* NULL: plaintext */
     struct hti_stream left;   /* TLS: ciphertext that the socket did not take */
