@@ -84,7 +84,8 @@ void hti_conn_review(struct hti_conn *conn)
     ht_err err = HT_OK;
 
     if (hti_link_conn_is_revoked(conn->link_conn)) {
-        revoke_conn(conn, HT_EAUTH, "the cookie of peer's role was removed");
+        revoke_conn(conn, HT_EAUTH,
+                    "the cookie of the peer's role was removed");
         return;
     }
     if (has_certificates(conn)) {
