@@ -204,6 +204,8 @@ ht_err hti_admin_describe_stored(struct hti_arena *memory,
                                  const ProtobufCServiceDescriptor *service,
                                  const ProtobufCMessageDescriptor *const *roots,
                                  size_t count,
+                                 hti_message_fn fn,
+                                 void *arg,
                                  Hardtack__Admin__Description *description)
 {
     struct types types = {.memory = memory, .with_meanings = true};
@@ -218,5 +220,8 @@ ht_err hti_admin_describe_stored(struct hti_arena *memory,
         describe_service(&types, service, description);
     }
     err = describe_types(&types, description);
+    for (size_t i = 0; err == HT_OK && i < types.messages_count; i++) {
+        fn(arg, types.messages[i]);
+    }
     return err == HT_OK && !has_names(description) ? HT_EUNSUPPORTED : err;
 }

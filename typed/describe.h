@@ -22,16 +22,28 @@ HT_MUSTUSE ht_err hti_admin_describe(struct hti_arena *memory,
                                      Hardtack__Admin__Description *description);
 /* Works like hti_admin_describe(), but also adds the count messages in roots,
  * and keeps the meanings of scalar fields.  The service and each root may be
- * NULL.  Returns HT_EUNSUPPORTED if a type was generated without names. */
+ * NULL.  fn is called with arg for each message, in the description's order.
+ * Returns HT_EUNSUPPORTED if a type was generated without names. */
+typedef void (*hti_message_fn)(void *arg, const ProtobufCMessageDescriptor *);
 HT_MUSTUSE ht_err
 hti_admin_describe_stored(struct hti_arena *memory,
                           const ProtobufCServiceDescriptor *service,
                           const ProtobufCMessageDescriptor *const *roots,
                           size_t count,
+                          hti_message_fn fn,
+                          void *arg,
                           Hardtack__Admin__Description *description);
 
 /* If a scalar field has this flag, its `descriptor` is a text that says what
  * the field means, such as "Decimal".  Only Python's types set it. */
 #define HTI_FIELD_HAS_MEANING (1u << 30)
+/* If a field has this flag, its `reserved2` is a text that stands for its
+ * default, and its `reserved_flags` has the traits below.  Only Python's types
+ * set it.  Stored forms contain these bits, and defaults.py repeats them. */
+#define HTI_FIELD_HAS_TRAITS (1u << 29)
+#define HTI_TRAIT_NO_DEFAULT 1u
+#define HTI_TRAIT_NULLABLE   2u
+#define HTI_TRAIT_SET        4u
+#define HTI_TRAIT_VARIES     8u /* each process may have another default */
 
 #endif /* HTI_TYPED_DESCRIBE_H */

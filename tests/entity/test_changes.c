@@ -114,6 +114,21 @@ static bool reads_one(const struct type *t, ht_bytes state)
     return same;
 }
 
+static void keep_finding(void *why, enum hte_verdict verdict, const char *text)
+{
+    (void)verdict;
+    (void)snprintf(why, HTE_FINDING_MAX, "%s", text);
+}
+
+static bool misreads(const struct hte_change *change,
+                     ht_bytes state,
+                     char why[HTE_FINDING_MAX])
+{
+    why[0] = '\0';
+    hte_change_check_state(change, state, keep_finding, why);
+    return why[0] != '\0';
+}
+
 /* protobuf-c reads nearly anything as true, so that proves nothing. */
 TEST(test_a_change_is_refused_exactly_if_decoding_loses_the_value)
 {
@@ -129,8 +144,8 @@ TEST(test_a_change_is_refused_exactly_if_decoding_loses_the_value)
         define(&next, (ProtobufCType)(pair / 16 % 16),
                pair < 256 ? PROTOBUF_C_LABEL_NONE : PROTOBUF_C_LABEL_REPEATED);
         stored = pack_one(&was, packed);
-        refused = hte_change_misreads(
-            &(struct hte_change){was.form, was.form, next.form}, stored, why);
+        refused = misreads(&(struct hte_change){was.form, was.form, next.form},
+                           stored, why);
         lost = !reads_one(&next, stored);
         CHECK(refused == lost || (refused && next.field.type == TYPE(BOOL)));
         CHECK(!refused || strstr(why, "stores cents as ") == why);
@@ -149,11 +164,175 @@ TEST(test_a_new_required_field_is_refused_if_a_state_lacks_it)
     define(&was, TYPE(INT32), PROTOBUF_C_LABEL_OPTIONAL);
     define(&next, TYPE(INT32), PROTOBUF_C_LABEL_REQUIRED);
     change = (struct hte_change){was.form, was.form, next.form};
-    CHECK(!hte_change_misreads(&change, (ht_bytes){"\x08\x01", 2}, why));
-    CHECK(hte_change_misreads(&change, (ht_bytes){"\x10\x01", 2}, why));
+    CHECK(!misreads(&change, (ht_bytes){"\x08\x01", 2}, why));
+    CHECK(misreads(&change, (ht_bytes){"\x10\x01", 2}, why));
     CHECK(strstr(why, "lacks cents") == why);
     hte_form_free(was.form);
     hte_form_free(next.form);
+}
+
+/* ---- enums, oneofs and defaults ------------------------------------------ */
+
+/* The fields of a message with up to two numbers of 32 bits. */
+#define FIELD(number, field_name, ...)                                         \
+    {                                                                          \
+        .name = (field_name), .id = (number),                                  \
+        .offset = sizeof(ProtobufCMessage) + ((number)-1) * sizeof(uint64_t),  \
+        __VA_ARGS__                                                            \
+    }
+#define PLAIN .label = PROTOBUF_C_LABEL_NONE, .type = TYPE(INT32)
+#define IN_ONEOF                                                               \
+    PLAIN, .flags = PROTOBUF_C_FIELD_FLAG_ONEOF, .quantifier_offset = 64
+
+static int32_t first_default;
+
+static void init_first(ProtobufCMessage *message)
+{
+    memcpy(message + 1, &first_default, sizeof(first_default));
+}
+
+static struct hte_form *form_of(const ProtobufCFieldDescriptor *fields,
+                                unsigned count)
+{
+    static const ht_behavior none;
+    const ProtobufCMessageDescriptor message = {
+        .magic = PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+        .name = "State",
+        .sizeof_message = 128,
+        .n_fields = count,
+        .fields = fields,
+        .message_init = init_first};
+    struct hte_form *form = hte_form_new(
+        &(ht_entity_type){.actor.behavior = &none, .state = &message});
+
+    CHECK(form != NULL);
+    return form;
+}
+
+/* Each letter of names is a value, whose number is its place.  A dash leaves
+ * that number out. */
+static struct hte_form *enum_form(const char *names, ProtobufCLabel label)
+{
+    ProtobufCEnumValue values[8];
+    ProtobufCEnumDescriptor type = {.name = "Status", .values = values};
+    char texts[8][2] = {{0}};
+
+    for (int i = 0; names[i] != '\0'; i++) {
+        texts[i][0] = names[i];
+        if (names[i] != '-') {
+            values[type.n_values++] =
+                (ProtobufCEnumValue){texts[i], texts[i], i};
+        }
+    }
+    return form_of(&(ProtobufCFieldDescriptor)FIELD(1, "status", .label = label,
+                                                    .type = TYPE(ENUM),
+                                                    .descriptor = &type),
+                   1);
+}
+
+/* Checks the last finding about the forms and that about the state, each of
+ * which must contain its text, or be missing if that is NULL.  Frees the forms.
+ */
+static void check_change(struct hte_form *was,
+                         struct hte_form *now,
+                         struct hte_form *next,
+                         const char *listed,
+                         const char *state,
+                         const char *found)
+{
+    const struct hte_change change = {was, now != NULL ? now : was, next};
+    char why[HTE_FINDING_MAX] = "";
+
+    hte_change_list(&change, keep_finding, why);
+    CHECK(listed != NULL ? strstr(why, listed) != NULL : why[0] == '\0');
+    CHECK(misreads(&change, hti_bytes_of(state), why) == (found != NULL));
+    CHECK(found == NULL || strstr(why, found) != NULL);
+    hte_form_free(was);
+    hte_form_free(now);
+    hte_form_free(next);
+}
+
+TEST(test_the_values_of_an_enum_are_compared_by_their_names)
+{
+    static const char one[] = "\x08\x01", two[] = "\x08\x02",
+                      none[] = "\x10\x01";
+    static const struct {
+        const char *was, *now, *next, *listed, *state, *found;
+    } rows[] = {
+        {"abc", "abc", "abcd", NULL, two, NULL},
+        {"abc", "abc", "abxc", "c of status would be read as x", two,
+         "status as c, which the new code would read as x"},
+        {"abc", "abc", "abxc", "c of status would be read as x", one, NULL},
+        {"abc", "abc", "abx", "c of status was renamed to x", two, NULL},
+        {"abc", "abc", "ab", "c of status was removed", two, NULL},
+        {"abc", "abc", "ac", "b of status would be read as c", one,
+         "would read as c"},
+        {"abc", "abc", "ab-c", "plain number", two, "plain number"},
+        /* In proto3, a state without the field has the value 0. */
+        {"abc", "abc", "xabc", "a of status would be read as x", none,
+         "status as a"},
+        /* A removed number may return only with its name. */
+        {"abc", "ab", "abx", "c of status would be read as x", two, "as c"},
+        {"abc", "ab", "abc", NULL, two, NULL},
+        /* A change that was accepted is not judged again. */
+        {"abc", "abxc", "abycd", NULL, two, NULL},
+    };
+    const ProtobufCLabel plain = PROTOBUF_C_LABEL_NONE,
+                         list = PROTOBUF_C_LABEL_REPEATED;
+
+    start(1);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        check_change(enum_form(rows[i].was, plain),
+                     enum_form(rows[i].now, plain),
+                     enum_form(rows[i].next, plain), rows[i].listed,
+                     rows[i].state, rows[i].found);
+    }
+    check_change(enum_form("abc", list), NULL, enum_form("abxc", list),
+                 "read as x", "\x0a\x02\x01\x02", "status as c");
+    check_change(enum_form("abc", list), NULL, enum_form("xabc", list),
+                 "read as x", none, NULL);
+}
+
+TEST(test_a_oneof_is_refused_if_a_state_has_two_of_its_fields)
+{
+    static const char both[] = "\x08\x01\x10\x01";
+    static const ProtobufCFieldDescriptor apart[] = {FIELD(1, "mail", PLAIN),
+                                                     FIELD(2, "phone", PLAIN)},
+                                          joined[] = {
+                                              FIELD(1, "mail", IN_ONEOF),
+                                              FIELD(2, "phone", IN_ONEOF)};
+
+    start(1);
+    check_change(form_of(apart, 2), NULL, form_of(joined, 2),
+                 "mail and phone are now in one oneof", both, "stores both");
+    check_change(form_of(apart, 2), NULL, form_of(joined, 2), "oneof",
+                 "\x10\x01", NULL);
+    check_change(form_of(joined, 2), NULL, form_of(apart, 2), NULL, "\x10\x01",
+                 NULL);
+    check_change(form_of(apart, 1), NULL, form_of(joined, 2), NULL, "\x08\x01",
+                 NULL);
+    /* A removed field stays in the states, beside one that is added later. */
+    check_change(form_of(apart, 1), form_of(apart + 1, 1), form_of(joined, 2),
+                 "oneof", both, "stores both");
+}
+
+TEST(test_a_changed_default_is_named_unless_the_old_one_is_not_recorded)
+{
+    static const ProtobufCFieldDescriptor field = FIELD(
+        1, "size", .label = PROTOBUF_C_LABEL_OPTIONAL, .type = TYPE(INT32));
+    struct hte_form *was, *released;
+
+    start(1);
+    first_default = 5;
+    was = form_of(&field, 1);
+    released = hte_form_unpack(was->plain);
+    CHECK(released != NULL && released->notes == NULL);
+    CHECK(hte_form_resembles(was, released) && !hte_form_equals(was, released));
+    first_default = 6;
+    check_change(was, NULL, form_of(&field, 1),
+                 "the default of size has changed", "\x10\x01", NULL);
+    check_change(released, NULL, form_of(&field, 1), NULL, "\x10\x01", NULL);
+    first_default = 0;
 }
 
 /* ---- on nodes ------------------------------------------------------------ */

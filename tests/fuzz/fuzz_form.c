@@ -9,23 +9,21 @@
 #include "addons/entity/form/compare.h"
 #include "tests/fuzz/fuzz.h"
 
-static void check_finding(void *arg, bool misreads, const char *text)
+static void check_finding(void *arg, enum hte_verdict verdict, const char *text)
 {
-    (void)arg;
-    (void)misreads;
-    if (strlen(text) >= HTE_FINDING_MAX) {
+    const struct hte_change *change = arg;
+
+    (void)verdict;
+    if (strlen(text) >= HTE_FINDING_MAX || change->was == change->next) {
         abort();
     }
 }
 
 static void compare(struct hte_change change, ht_bytes state)
 {
-    char why[HTE_FINDING_MAX];
-
-    hte_change_list(&change, check_finding, NULL);
-    if (hte_change_misreads(&change, state, why) && change.was == change.next) {
-        abort();
-    }
+    hte_change_list(&change, check_finding, &change);
+    hte_change_check_state(&change, state, check_finding, &change);
+    hte_change_check_post(&change, "List", state, check_finding, &change);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

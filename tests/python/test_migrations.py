@@ -238,7 +238,10 @@ class Migrations(Case):
             "added: bool\ncount: int"
         ).replace("Item", "Line")
         body = "first: str = 'new'\ncolor: Color = Color.RED\nitems: list[Line] = []"
-        self.assertNotIn("warning", await self.upgrade(True, "", body, before=before))
+        output = await self.upgrade(
+            True, "the new field items.added has no default", body, before=before
+        )
+        self.assertEqual(output.count("warning"), 1, output)
         await self.shows(1, "items", "Line(added=False, count=2)")
         await self.shows(1, "first", "new")
         await self.shows(1, "color", "BLUE")
@@ -249,6 +252,100 @@ class Migrations(Case):
             before=before.replace("BLUE", "NAVY"),
         )
         await self.shows(1, "color", str(hardtack.schema.number_of("BLUE")))
+
+    async def test_an_enum_keeps_the_meaning_of_its_stored_numbers(self):
+        def status(names):
+            return f"Status = enum.Enum('Status', {names!r})\n" + item("status: Status")
+
+        body = "items: dict[str, list[Item]] = {}"
+        await self.begin(body, "--entities-alone", before=status("NEW PAID SENT"))
+        await self.do(1, "self.items = {'a': [Item(Status.NEW), Item(Status.PAID)]}")
+        refusal = "order/1 stores items.value.value.status as PAID, which the new code would read as HELD"
+        await self.upgrade(False, refusal, body, before=status("NEW HELD PAID SENT"))
+        # No state has SENT.
+        names = "NEW SETTLED PACKED SENT"
+        output = await self.upgrade(
+            True, "would be read as PACKED", body, before=status(names)
+        )
+        self.assertIn("PAID of items.value.value.status was renamed to SETTLED", output)
+
+    async def test_changed_defaults_are_named(self):
+        same = """
+made: str = dataclasses.field(default_factory=lambda: __import__("secrets").token_hex())
+started: datetime = datetime.now()
+names: set[str] = {"a", "b", "c", "d"}
+item: Item = Item(1)
+"""
+        changes = {
+            "the default of control has": ("control: int = 0", "control: int = 9"),
+            "the default of to has": ("to: list[str] = []", "to: list[str] = ['a']"),
+            "the field tip can no longer be None": ("tip: int | None", "tip: int"),
+            "the list ids has become a set": ("ids: list[int]", "ids: set[int]"),
+            "the default of tags has": tuple(
+                f"tags: list[int] = dataclasses.field(default_factory=lambda: [{n}])"
+                for n in (1, 2)
+            ),
+            "in the request of Add, the default of n has": tuple(
+                f"def add(self, n: int = {n}) -> None: pass" for n in (1, 2)
+            ),
+        }
+        old, new = (
+            same + "\n".join(lines) for lines in zip(*changes.values(), strict=True)
+        )
+        await self.begin(old, "--entities-alone", before=item("count: int = 0"))
+        output = await self.upgrade(
+            True,
+            "the default of item.count has",
+            new,
+            before=item("count: int = 2\nadded: int = 3"),
+        )
+        for text in changes:
+            self.assertIn(text, output)
+        self.assertEqual(output.count("warning"), len(changes) + 1, output)
+
+    async def test_the_arguments_of_a_stored_post_are_checked(self):
+        body = "def pay(self, cents: int) -> None: pass\ndef tip(self, cents: int) -> None: pass"
+        await self.begin(body, "--entities-alone")
+        await self.do(1, "self.post(self.pay, 5, after=86400)")
+        for parameters, text in (
+            ("cents: float", "stores cents as int64, and the new code has double"),
+            ("cents: int, card: str", "lacks card"),
+        ):
+            await self.upgrade(
+                False,
+                "order/1 has a post to Pay that " + text,
+                body.replace("cents: int", parameters, 1),
+            )
+        await self.upgrade(
+            True,
+            "in the request of Tip, earlier code has cents as int64",
+            body.replace("tip(self, cents: int", "tip(self, cents: float"),
+        )
+
+    async def test_a_removed_field_cannot_return_after_a_migration(self):
+        await self.begin("cents: int = 0\nnote: str = ''", "--entities-alone")
+        await self.do(1, "self.cents, self.note = 5, 'kept'")
+        await self.upgrade(True, "the field note was removed", FROM_CENTS, version=2)
+        await self.expect("entities rewrite order", True)
+        await self.upgrade(
+            False,
+            "order/1 stores note as string",
+            FROM_CENTS + "note: float = 0",
+            version=2,
+        )
+        # The migration has cut this field out.
+        await self.upgrade(True, "", FROM_CENTS + "cents: bytes = b''", version=2)
+
+    async def test_a_rollback_names_what_it_would_misread_and_goes_on(self):
+        await self.begin(
+            "seat: str = ''", "--entities-alone", "--entities-changes", "strict"
+        )
+        await self.upgrade(True, "", "seat: list[str] = []\nadded: int = 0")
+        output = await self.expect(
+            "rollback shop", True, "seat as a list of string, and the new code has string"
+        )
+        self.assertNotIn("added", output)
+        await self.upgrade(False, "the default of seat has changed", "seat: str = 'A1'")
 
     async def test_the_setting_changes(self):
         await self.begin(

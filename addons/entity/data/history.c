@@ -6,7 +6,12 @@
  *
  *   HASH       A packed form.  A host writes it again when it begins to run
  *              that code after other code, so the revisions give the order.
- *   rewritten  The version of the last migration that was finished, as text. */
+ *   rewritten  The version of the last migration that was finished, as text.
+ *
+ * The hash leaves out the notes.  A default may differ in each process, and
+ * such forms must not push the earlier releases out of the history.  A form
+ * without notes has a key of its own, because a host of release 0.4.0
+ * recognises its code only by those bytes. */
 #include <inttypes.h>
 
 #include "addons/entity/data/data.h"
@@ -20,20 +25,33 @@
 
 /* ---- in memory ----------------------------------------------------------- */
 
-bool hte_form_equals(const struct hte_form *a, const struct hte_form *b)
-{
-    return a != NULL && b != NULL && hti_bytes_equal(a->packed, b->packed);
-}
-
-const struct hte_kept_form *hte_forms_find(const struct hte_forms *forms,
-                                           const struct hte_form *form)
+/* Returns the entry that has the same key in the store as this form. */
+static struct hte_kept_form *find_entry(struct hte_forms *forms,
+                                        const struct hte_form *form)
 {
     for (size_t i = 0; i < forms->count; i++) {
-        if (hte_form_equals(forms->all[i].form, form)) {
+        const struct hte_form *kept = forms->all[i].form;
+
+        if (hte_form_resembles(kept, form) &&
+            (kept->notes == NULL) == (form->notes == NULL)) {
             return &forms->all[i];
         }
     }
     return NULL;
+}
+
+uint64_t hte_forms_revision(const struct hte_forms *forms,
+                            const struct hte_form *form)
+{
+    uint64_t revision = 0;
+
+    for (size_t i = 0; i < forms->count; i++) {
+        if (hte_form_resembles(forms->all[i].form, form) &&
+            forms->all[i].revision > revision) {
+            revision = forms->all[i].revision;
+        }
+    }
+    return revision;
 }
 
 const struct hte_form *hte_forms_last(const struct hte_forms *forms)
@@ -67,15 +85,16 @@ static struct hte_kept_form *oldest_of(struct hte_forms *forms)
 static void keep(struct hte_forms *forms, ht_bytes packed, uint64_t revision)
 {
     struct hte_form *form = hte_form_unpack(packed);
-    const struct hte_kept_form *same = hte_forms_find(forms, form);
     struct hte_kept_form *place;
 
     if (form == NULL) {
         return;
     }
-    place = same != NULL                   ? &forms->all[same - forms->all]
-            : forms->count < HTE_FORMS_MAX ? &forms->all[forms->count++]
-                                           : oldest_of(forms);
+    place = find_entry(forms, form);
+    if (place == NULL) {
+        place = forms->count < HTE_FORMS_MAX ? &forms->all[forms->count++]
+                                             : oldest_of(forms);
+    }
     hte_form_free(place->form);
     *place = (struct hte_kept_form){form, revision};
 }
@@ -101,8 +120,9 @@ static char *form_key(char key[HTE_KEY_MAX],
 {
     char hash[17];
 
-    (void)snprintf(hash, sizeof(hash), "%016" PRIx64,
-                   hti_hash_alike(form->packed.data, form->packed.len, 0));
+    (void)snprintf(
+        hash, sizeof(hash), "%016" PRIx64,
+        hti_hash_alike(form->plain.data, form->plain.len, form->notes != NULL));
     return key_of(key, type, hash);
 }
 

@@ -10,7 +10,10 @@
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
+#include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
 #include "base/text/utf8.h"
+#include "proto/pb.h"
 
 #define SAMPLE    10000
 #define SAMPLE_MS 5000
@@ -33,7 +36,7 @@ static void reset(struct hte_review *review)
     hte_form_free(review->now);
     review->form = review->now = NULL;
     review->suspects_count = review->dropped = review->scanned = 0;
-    review->compared = review->at_end = false;
+    review->compared = review->at_end = review->is_rollback = false;
     review->outdated = review->reads_page;
     review->after[0] = review->refusal[0] = '\0';
 }
@@ -42,18 +45,18 @@ static void reset(struct hte_review *review)
 
 struct telling {
     struct hte_review *review;
-    bool is_last; /* the form before is the one that was accepted last */
+    enum hte_verdict least; /* that is told */
     bool may_refuse;
     unsigned count;
 };
 
-static void tell(void *arg, bool misreads, const char *text)
+static void tell(void *arg, enum hte_verdict verdict, const char *text)
 {
     struct telling *t = arg;
     struct hte_review *review = t->review;
     char line[HTE_REFUSAL_MAX];
 
-    if ((!misreads && !t->is_last) || t->count++ >= WARNINGS_MAX) {
+    if (verdict < t->least || t->count++ >= WARNINGS_MAX) {
         return;
     }
     (void)hti_utf8_format(line, sizeof(line), "%s: %s", review->type->name,
@@ -68,14 +71,15 @@ static void tell(void *arg, bool misreads, const char *text)
 
 static void tell_all(struct hte_review *review, bool may_refuse)
 {
-    struct telling t = {review, true, may_refuse, 0};
+    struct telling t = {review, review->is_rollback ? HTE_WARNED : HTE_NOTED,
+                        may_refuse, 0};
     struct hte_change change = {review->now, review->now, review->form};
 
     hte_change_list(&change, tell, &t);
-    t.is_last = false;
+    t.least = review->is_rollback ? HTE_WARNED : HTE_MISREAD;
     for (size_t i = 0; i < review->suspects_count; i++) {
         change.was = review->suspects[i];
-        if (!hte_form_equals(change.was, change.now)) {
+        if (!hte_form_resembles(change.was, change.now)) {
             hte_change_list(&change, tell, &t);
         }
     }
@@ -99,7 +103,8 @@ static void conclude(struct hte_review *review)
         review->refusal[0] = '\0';
     }
     if (review->refusal[0] == '\0' && review->now != NULL) {
-        tell_all(review, hte_changes_are(manager, "strict"));
+        tell_all(review,
+                 hte_changes_are(manager, "strict") && !review->is_rollback);
     }
     memcpy(refusal, review->refusal, sizeof(refusal));
     reset(review);
@@ -108,10 +113,12 @@ static void conclude(struct hte_review *review)
 
 /* ---- the forms ----------------------------------------------------------- */
 
-static void note_misread(void *arg, bool misreads, const char *text)
+static void note_worst(void *arg, enum hte_verdict verdict, const char *text)
 {
+    enum hte_verdict *worst = arg;
+
     (void)text;
-    *(bool *)arg |= misreads;
+    *worst = verdict > *worst ? verdict : *worst;
 }
 
 static bool has_migration(const struct hte_forms *forms, uint32_t to)
@@ -124,20 +131,13 @@ static bool has_migration(const struct hte_forms *forms, uint32_t to)
     return false;
 }
 
-/* The review copies the forms, because another one may read the history. */
-static void compare(struct hte_review *review)
+static void check_migration(struct hte_review *review,
+                            const struct hte_form *now)
 {
-    const struct hte_forms *forms = &review->type->changes->forms;
-    const struct hte_form *now = hte_forms_last(forms), *next = review->form;
+    const struct hte_form *next = review->form;
 
-    review->compared = true;
-    if (now == NULL || hte_forms_find(forms, next) != NULL ||
-        next->version < now->version ||
-        (review->now = hte_form_unpack(now->packed)) == NULL) {
-        return;
-    }
     if (next->migrates_to != 0 && next->migrates_to <= now->version &&
-        !has_migration(forms, next->migrates_to)) {
+        !has_migration(&review->type->changes->forms, next->migrates_to)) {
         (void)snprintf(review->refusal, sizeof(review->refusal),
                        "%s has run with version %u already, so a new migration "
                        "must lead to a higher version than that",
@@ -147,24 +147,105 @@ static void compare(struct hte_review *review)
     if (now->migrates_to != next->migrates_to) {
         review->dropped = now->migrates_to;
     }
-    for (size_t i = 0; i < forms->count; i++) {
-        const struct hte_change change = {forms->all[i].form, now, next};
-        struct hte_form *copy = NULL;
-        bool misreads = false;
+}
 
-        hte_change_list(&change, note_misread, &misreads);
-        if (misreads && (copy = hte_form_unpack(change.was->packed)) != NULL) {
+/* The review copies the forms, because another one may read the history.  A
+ * rollback concerns only the forms that have run since its code last did. */
+static void find_suspects(struct hte_review *review, uint64_t since)
+{
+    const struct hte_forms *forms = &review->type->changes->forms;
+
+    for (size_t i = 0; i < forms->count; i++) {
+        const struct hte_change change = {forms->all[i].form, review->now,
+                                          review->form};
+        enum hte_verdict worst = HTE_SILENT;
+        struct hte_form *copy = NULL;
+
+        if (forms->all[i].revision > since) {
+            hte_change_list(&change, note_worst, &worst);
+        }
+        if (worst >= (since != 0 ? HTE_WARNED : HTE_MISREAD) &&
+            (copy = hte_form_unpack(change.was->packed)) != NULL) {
             review->suspects[review->suspects_count++] = copy;
         }
     }
 }
 
+/* Returns whether a subprocess returns after a crash.  Its defaults may differ
+ * then, if the program computes them when it starts. */
+static bool is_restart(const struct hte_review *review)
+{
+    const struct hte_type *type = review->type;
+
+    return !is_own(review) && type->isolation->offer == NULL &&
+           hte_form_resembles(review->form, type->form);
+}
+
+/* Code that differs from the latest form only in its notes is new code, but
+ * that difference is never worth more than a warning. */
+static void compare(struct hte_review *review)
+{
+    const struct hte_forms *forms = &review->type->changes->forms;
+    const struct hte_form *now = hte_forms_last(forms), *next = review->form;
+    uint64_t since = hte_forms_revision(forms, next);
+
+    review->compared = true;
+    if (now == NULL || next->version < now->version ||
+        (review->now = hte_form_unpack(now->packed)) == NULL) {
+        return;
+    }
+    review->is_rollback =
+        since != 0 && (!hte_form_resembles(now, next) || is_restart(review));
+    if (since == 0) {
+        check_migration(review, now);
+    }
+    find_suspects(review, since);
+}
+
 /* ---- the states ---------------------------------------------------------- */
 
-static bool visit(void *arg, const struct hte_scanned *found)
+struct visit {
+    struct hte_review *review;
+    const char *id;
+};
+
+static void on_misread(void *arg, enum hte_verdict verdict, const char *text)
+{
+    const struct visit *visit = arg;
+    struct hte_review *review = visit->review;
+
+    (void)verdict;
+    if (review->refusal[0] == '\0') {
+        (void)hti_utf8_format(review->refusal, sizeof(review->refusal),
+                              "%s/%s %s", review->type->name, visit->id, text);
+    }
+}
+
+/* The arguments of a post also go to its method `otherwise`, which is one of
+ * the sender. */
+static void check_post(struct visit *visit,
+                       const struct hte_change *change,
+                       const Post *post)
+{
+    const struct hte_type *type = visit->review->type;
+    ht_reader reader = ht_reader_block(post->args.data, post->args.len);
+    struct hti_pb_in in = hti_pb_open(ht_read_bytes(&reader));
+    ht_bytes request;
+
+    if (post->releasing || ht_read_end(&reader) != HT_OK ||
+        !hti_pb_len(&in, &request)) {
+        return;
+    }
+    if (post->to[0] == '\0' || hte_type_find(type->manager, post->to) == type) {
+        hte_change_check_post(change, post->method, request, on_misread, visit);
+    }
+    hte_change_check_post(change, post->otherwise, request, on_misread, visit);
+}
+
+static bool on_record(void *arg, const struct hte_scanned *found)
 {
     struct hte_review *review = arg;
-    const char *type = review->type->name;
+    struct visit visit = {review, found->id};
     char why[HTE_FINDING_MAX];
     ht_bytes state;
 
@@ -173,24 +254,22 @@ static bool visit(void *arg, const struct hte_scanned *found)
     }
     state = hte_bytes(found->stored->state);
     if (hte_stamp_is_below(state, review->dropped)) {
-        (void)hti_utf8_format(review->refusal, sizeof(review->refusal),
-                              "%s/%s awaits the migration to version %u, which "
-                              "the new code lacks; first run hardtack entities "
-                              "rewrite %s",
-                              type, found->id, review->dropped, type);
-        return false;
+        (void)snprintf(why, sizeof(why),
+                       "awaits the migration to version %u, which the new code "
+                       "lacks; first run hardtack entities rewrite %s",
+                       review->dropped, review->type->name);
+        on_misread(&visit, HTE_MISREAD, why);
     }
     for (size_t i = 0; i < review->suspects_count; i++) {
         const struct hte_change change = {review->suspects[i], review->now,
                                           review->form};
 
-        if (hte_change_misreads(&change, state, why)) {
-            (void)hti_utf8_format(review->refusal, sizeof(review->refusal),
-                                  "%s/%s %s", type, found->id, why);
-            return false;
+        hte_change_check_state(&change, state, on_misread, &visit);
+        for (size_t k = 0; k < found->stored->n_posts; k++) {
+            check_post(&visit, &change, found->stored->posts[k]);
         }
     }
-    return true;
+    return review->refusal[0] == '\0';
 }
 
 static void on_page(void *arg, const struct hte_scan_end *end)
@@ -212,8 +291,9 @@ static void on_page(void *arg, const struct hte_scan_end *end)
 static bool needs_states(const struct hte_review *review)
 {
     return (review->suspects_count > 0 || review->dropped != 0) &&
-           review->refusal[0] == '\0' && review->type->abilities.list &&
-           !review->at_end && review->scanned < SAMPLE &&
+           !review->is_rollback && review->refusal[0] == '\0' &&
+           review->type->abilities.list && !review->at_end &&
+           review->scanned < SAMPLE &&
            hte_now(review->type->manager) < review->until_ms;
 }
 
@@ -228,7 +308,7 @@ static bool must_wait(const struct hte_review *review)
         return is_own(review) || hte_now(type->manager) < review->until_ms;
     }
     return is_own(review) && hte_forms_last(&type->changes->forms) != NULL &&
-           hte_forms_find(&type->changes->forms, review->form) == NULL &&
+           hte_forms_revision(&type->changes->forms, review->form) == 0 &&
            (!type->manager->current || type->health.state == HTE_UNCHECKED ||
             type->health.state == HTE_LOST);
 }
@@ -257,7 +337,7 @@ static void step(struct hte_review *review)
         review->reads_page = true;
         hte_scan(review->type, &(struct hte_scan_spec){.after = review->after,
                                                        .limit = HTE_PAGE_MAX,
-                                                       .visit = visit,
+                                                       .visit = on_record,
                                                        .done = on_page,
                                                        .arg = review});
     }

@@ -41,6 +41,9 @@ struct hte_review {
     uint64_t read;
     uint64_t until_ms;
     bool compared, reads_page;
+    /* The code has run before, so the review only names what it would misread.
+     */
+    bool is_rollback;
     /* The page that is being read is for a review that has ended. */
     bool outdated;
     /* The forms whose states the new code could misread, and the last one. */
@@ -73,10 +76,10 @@ struct hte_changes {
 
 /* ---- history.c ----------------------------------------------------------- */
 
-bool hte_form_equals(const struct hte_form *a, const struct hte_form *b);
-/* Returns the entry with this form, or NULL. */
-const struct hte_kept_form *hte_forms_find(const struct hte_forms *forms,
-                                           const struct hte_form *form);
+/* Returns when a host last began to run a form that resembles this one, or 0 if
+ * none has. */
+uint64_t hte_forms_revision(const struct hte_forms *forms,
+                            const struct hte_form *form);
 /* Returns the latest form of the highest version, or NULL if there is none. */
 const struct hte_form *hte_forms_last(const struct hte_forms *forms);
 void hte_history_init(struct hte_changes *changes);

@@ -1,358 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* compare.c - compares the forms of two releases, and looks for the differences
- * in a stored state. */
+/* compare.c - lists the differences between the forms of two releases. */
 #include "addons/entity/form/compare.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "addons/entity/form/view.h"
 #include "base/text/utf8.h"
-#include "proto/pb.h"
+#include "typed/describe.h"
 
-#define DEPTH_MAX  32
-#define PAIRS_MAX  1024
-#define PATH_BYTES 160
-#define TYPE_BYTES 96
-/* Python derives the numbers from here on from the names of attributes. */
-#define FIRST_HASHED 20000
+#define PAIRS_MAX 1024
 /* With this suffix, Python notes that a list with a default is empty. */
-#define MARKER     "_is_empty"
-
-#define TYPE(name) HARDTACK__ADMIN__TYPE__##name
-
-typedef Hardtack__Admin__Field Field;
-typedef Hardtack__Admin__MessageType Message;
-typedef Hardtack__Admin__EnumType Enum;
-
-/* ---- two fields ---------------------------------------------------------- */
-
-enum verdict { SILENT, WARNED, MISREAD };
-
-/* The types of one family have the same encoding. */
-enum family { NONE, VARINT, ZIGZAG, FIXED32, FIXED64, FLOAT, DOUBLE, SIZED };
-
-static const struct kind {
-    const char *name;
-    enum family family;
-    int bits; /* of an integer */
-    bool is_signed;
-} kinds[] = {
-    [TYPE(INT32)] = {"int32", VARINT, 32, true},
-    [TYPE(SINT32)] = {"sint32", ZIGZAG, 32, true},
-    [TYPE(SFIXED32)] = {"sfixed32", FIXED32, 32, true},
-    [TYPE(INT64)] = {"int64", VARINT, 64, true},
-    [TYPE(SINT64)] = {"sint64", ZIGZAG, 64, true},
-    [TYPE(SFIXED64)] = {"sfixed64", FIXED64, 64, true},
-    [TYPE(UINT32)] = {"uint32", VARINT, 32, false},
-    [TYPE(FIXED32)] = {"fixed32", FIXED32, 32, false},
-    [TYPE(UINT64)] = {"uint64", VARINT, 64, false},
-    [TYPE(FIXED64)] = {"fixed64", FIXED64, 64, false},
-    [TYPE(FLOAT)] = {"float", FLOAT, 0, false},
-    [TYPE(DOUBLE)] = {"double", DOUBLE, 0, false},
-    [TYPE(BOOL)] = {"bool", VARINT, 0, false},
-    [TYPE(ENUM)] = {"enum", VARINT, 0, false},
-    [TYPE(STRING)] = {"string", SIZED, 0, false},
-    [TYPE(BYTES)] = {"bytes", SIZED, 0, false},
-    [TYPE(MESSAGE)] = {"message", SIZED, 0, false},
-};
-
-static const struct kind *kind_of(const Field *field)
-{
-    static const struct kind unknown = {"unknown", NONE, 0, false};
-    size_t type = (size_t)field->type;
-
-    return type > 0 && type <= TYPE(MESSAGE) ? &kinds[type] : &unknown;
-}
-
-static bool may_have_written(const Field *field, uint32_t wire)
-{
-    static const uint32_t wires[] = {
-        [FIXED32] = 5, [FLOAT] = 5, [FIXED64] = 1, [DOUBLE] = 1, [SIZED] = 2};
-
-    return wire == wires[kind_of(field)->family] ||
-           (field->repeated && wire == HTI_PB_LEN);
-}
-
-/* Returns what a Python program keeps in a scalar field, such as "Decimal". */
-static const char *meaning_of(const Field *field)
-{
-    return field->type == TYPE(MESSAGE) || field->type == TYPE(ENUM)
-               ? ""
-               : field->type_name;
-}
-
-static enum verdict judge_value(const Field *was, const Field *next)
-{
-    const struct kind *a = kind_of(was), *b = kind_of(next);
-
-    if (a->family != b->family) {
-        return MISREAD;
-    }
-    if (strcmp(meaning_of(was), meaning_of(next)) != 0) {
-        return meaning_of(next)[0] == '\0' && next->type != TYPE(MESSAGE)
-                   ? WARNED
-                   : MISREAD;
-    }
-    if (a == b || (was->type == TYPE(STRING) && next->type == TYPE(BYTES))) {
-        return SILENT;
-    }
-    if (a->family == SIZED) {
-        return was->type == TYPE(BYTES) || next->type == TYPE(BYTES) ? WARNED
-                                                                     : MISREAD;
-    }
-    return a->bits == 32 && b->bits == 64 && (b->is_signed || !a->is_signed)
-               ? SILENT
-               : WARNED;
-}
-
-/* ---- messages ------------------------------------------------------------ */
-
-/* A message, as one form sees it. */
-struct view {
-    const struct hte_form *form;
-    const Message *message; /* NULL: the form has none here */
-    /* The fields that a migration cuts out of the message, or NULL. */
-    const Message *taken;
-};
-
-struct views {
-    struct view was, now, next;
-    unsigned depth;
-    char path[PATH_BYTES]; /* "", or a path that ends with a dot */
-};
-
-static const Field *field_in(const Message *message, uint32_t number)
-{
-    for (size_t i = 0; message != NULL && i < message->n_fields; i++) {
-        if (message->fields[i]->number == number) {
-            return message->fields[i];
-        }
-    }
-    return NULL;
-}
-
-static const Field *field_of(const struct view *view, uint32_t number)
-{
-    const Field *taken = field_in(view->taken, number);
-
-    return taken != NULL ? taken : field_in(view->message, number);
-}
-
-static struct view inner_view(const struct view *view, const Field *field)
-{
-    struct view inner = {.form = view->form};
-
-    if (field != NULL && field->type == TYPE(MESSAGE)) {
-        inner.message = hte_form_message(view->form, field->type_name);
-    }
-    return inner;
-}
-
-/* Returns false unless the field is a message before and after the change. */
-static bool descend(const struct views *v, const Field *was, struct views *in)
-{
-    in->was = inner_view(&v->was, was);
-    in->now = inner_view(&v->now, field_of(&v->now, was->number));
-    in->next = inner_view(&v->next, field_of(&v->next, was->number));
-    in->depth = v->depth + 1;
-    (void)hti_utf8_format(in->path, sizeof(in->path), "%s%s.", v->path,
-                          was->name);
-    return in->was.message != NULL && in->next.message != NULL &&
-           in->depth < DEPTH_MAX;
-}
-
-/* A migration that `next` no longer has was run on all states. */
-static struct views states_of(const struct hte_change *c)
-{
-    struct views v = {
-        .was = {c->was, hte_form_message(c->was, c->was->state), NULL},
-        .now = {c->now, hte_form_message(c->now, c->now->state), NULL},
-        .next = {c->next, hte_form_message(c->next, c->next->state), NULL}};
-
-    if (c->was->version < c->next->migrates_to) {
-        v.next.taken = hte_form_message(c->next, c->next->old);
-        if (c->now->migrates_to == c->next->migrates_to) {
-            v.now.taken = hte_form_message(c->now, c->now->old);
-        }
-    }
-    return v;
-}
-
-/* Python's maps, tuples and nested lists are messages whose fields count from
- * 1, and its classes have hashed numbers.  Neither can read the other. */
-static bool are_strangers(struct view a, struct view b)
-{
-    if (a.message == NULL || b.message == NULL || a.message->n_fields == 0 ||
-        b.message->n_fields == 0) {
-        return false;
-    }
-    return (a.message->fields[0]->number >= FIRST_HASHED) !=
-           (b.message->fields[0]->number >= FIRST_HASHED);
-}
-
-static enum verdict judge_pair(const struct view *from,
-                               const Field *was,
-                               const struct view *to,
-                               const Field *next)
-{
-    enum verdict verdict = judge_value(was, next);
-
-    if (are_strangers(inner_view(from, was), inner_view(to, next))) {
-        return MISREAD;
-    }
-    if (was->repeated && !next->repeated && verdict != MISREAD) {
-        return kind_of(was)->family == SIZED ? WARNED : MISREAD;
-    }
-    return verdict;
-}
-
-static enum verdict judge(const struct views *v, const Field *was)
-{
-    const Field *now = field_of(&v->now, was->number);
-    const Field *next = field_of(&v->next, was->number);
-
-    if (next == NULL ||
-        (now != NULL && judge_pair(&v->now, now, &v->next, next) == SILENT &&
-         judge_pair(&v->was, was, &v->now, now) != SILENT)) {
-        return SILENT;
-    }
-    return judge_pair(&v->was, was, &v->next, next);
-}
-
-static bool is_newly_required(const struct views *v, const Field *next)
-{
-    const Field *now = field_in(v->now.message, next->number);
-
-    return next->required && (now == NULL || !now->required);
-}
-
-static const char *type_text(const Field *field, char text[TYPE_BYTES])
-{
-    (void)hti_utf8_format(
-        text, TYPE_BYTES, "%s%s", field->repeated ? "a list of " : "",
-        field->type_name[0] != '\0' ? field->type_name : kind_of(field)->name);
-    return text;
-}
-
-static void
-tell_types(const struct views *v, const Field *was, char why[HTE_FINDING_MAX])
-{
-    char before[TYPE_BYTES], after[TYPE_BYTES];
-    bool taken = field_in(v->next.taken, was->number) != NULL;
-
-    (void)hti_utf8_format(why, HTE_FINDING_MAX, "%s%s as %s, and %s %s",
-                          v->path, was->name, type_text(was, before),
-                          taken ? "the migration takes" : "the new code has",
-                          type_text(field_of(&v->next, was->number), after));
-}
-
-/* ---- in a state ---------------------------------------------------------- */
-
-static bool has_field(ht_bytes packed, uint32_t number)
-{
-    struct hte_field field;
-
-    while (hte_field_next(&packed, &field)) {
-        if (field.number == number) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool lacks_required(const struct views *v, ht_bytes packed, char *why)
-{
-    for (size_t i = 0; i < v->next.message->n_fields; i++) {
-        const Field *next = v->next.message->fields[i];
-
-        if (is_newly_required(v, next) && !has_field(packed, next->number)) {
-            (void)hti_utf8_format(
-                why, HTE_FINDING_MAX,
-                "lacks %s%s, which the new code requires; make it optional",
-                v->path, next->name);
-            return true;
-        }
-    }
-    return false;
-}
-
-/* NOLINTNEXTLINE(misc-no-recursion): descend() limits the depth */
-static bool misreads(const struct views *v, ht_bytes packed, char *why)
-{
-    struct hte_field field;
-    struct views inner;
-
-    for (ht_bytes rest = packed; hte_field_next(&rest, &field);) {
-        const Field *was = field_of(&v->was, field.number);
-        char types[HTE_FINDING_MAX];
-
-        if (was == NULL || !may_have_written(was, field.wire)) {
-            continue;
-        }
-        if (judge(v, was) == MISREAD) {
-            tell_types(v, was, types);
-            (void)hti_utf8_format(why, HTE_FINDING_MAX, "stores %s; %s", types,
-                                  field_in(v->next.taken, was->number) != NULL
-                                      ? "give it the old type there"
-                                      : "add a migration");
-            return true;
-        }
-        if (descend(v, was, &inner) && misreads(&inner, field.value, why)) {
-            return true;
-        }
-    }
-    return lacks_required(v, packed, why);
-}
-
-bool hte_change_misreads(const struct hte_change *change,
-                         ht_bytes state,
-                         char why[HTE_FINDING_MAX])
-{
-    const struct views v = states_of(change);
-    uint32_t to = change->next->migrates_to;
-
-    return state.len > 0 && v.was.message != NULL && v.next.message != NULL &&
-           hte_stamp_is_below(state, to) == (change->was->version < to) &&
-           misreads(&v, state, why);
-}
-
-/* ---- the list of findings ------------------------------------------------ */
+#define MARKER "_is_empty"
 
 struct listing {
     hte_finding_fn fn;
     void *arg;
     /* The name of the method whose request is being compared, or NULL. */
     const char *method;
-    /* The pairs of messages that were compared, since a message may contain
-     * itself. */
+    /* The messages that were compared, as each of the three forms has them,
+     * since a message may contain itself. */
     size_t count;
-    const Message *pairs[PAIRS_MAX][2];
+    const Message *pairs[PAIRS_MAX][3];
 };
 
 __attribute__((format(printf, 3, 4))) static void
-find(const struct listing *l, bool is_misread, const char *format, ...)
+find(const struct listing *l, enum hte_verdict verdict, const char *format, ...)
 {
     char text[HTE_FINDING_MAX];
     va_list args;
 
     text[0] = '\0';
     if (l->method != NULL) {
-        (void)hti_utf8_format(text, TYPE_BYTES, "in the request of %s, ",
+        (void)hti_utf8_format(text, HTE_TYPE_BYTES, "in the request of %s, ",
                               l->method);
     }
     va_start(args, format);
     (void)hti_utf8_format_v(text + strlen(text), sizeof(text) - strlen(text),
                             format, args);
     va_end(args);
-    l->fn(l->arg, is_misread && l->method == NULL, text);
+    l->fn(l->arg, verdict, text);
 }
 
-static bool is_new_pair(struct listing *l, const struct views *v)
+static bool is_new_pair(struct listing *l, const struct hte_views *v)
 {
     for (size_t i = 0; i < l->count; i++) {
         if (l->pairs[i][0] == v->was.message &&
-            l->pairs[i][1] == v->next.message) {
+            l->pairs[i][1] == v->now.message &&
+            l->pairs[i][2] == v->next.message) {
             return false;
         }
     }
@@ -360,38 +55,36 @@ static bool is_new_pair(struct listing *l, const struct views *v)
         return false;
     }
     l->pairs[l->count][0] = v->was.message;
-    l->pairs[l->count++][1] = v->next.message;
+    l->pairs[l->count][1] = v->now.message;
+    l->pairs[l->count++][2] = v->next.message;
     return true;
 }
 
-static const Enum *enum_of(const struct hte_form *form, const Field *field)
-{
-    for (size_t i = 0;
-         field->type == TYPE(ENUM) && i < form->description->n_enums; i++) {
-        if (strcmp(form->description->enums[i]->name, field->type_name) == 0) {
-            return form->description->enums[i];
-        }
-    }
-    return NULL;
-}
-
+/* An inserted value moves all later ones, so only the first of them is named.
+ */
 static void list_values(const struct listing *l,
-                        const struct views *v,
-                        const Field *was,
-                        const Field *next)
+                        const struct hte_views *v,
+                        const Field *was)
 {
-    const Enum *a = enum_of(v->was.form, was), *b = enum_of(v->next.form, next);
+    const struct hte_enums enums = hte_views_enums(v, was);
+    bool confused = false;
 
-    for (size_t i = 0; a != NULL && b != NULL && i < a->n_values; i++) {
-        size_t k = 0;
+    for (size_t i = 0; enums.was != NULL && i < enums.was->n_values; i++) {
+        const Hardtack__Admin__EnumValue *value = enums.was->values[i];
+        enum hte_fate fate = hte_enum_fate(&enums, value->number);
+        const char *name = hte_enum_name(enums.next, value->number);
 
-        while (k < b->n_values &&
-               b->values[k]->number != a->values[i]->number) {
-            k++;
-        }
-        if (k == b->n_values) {
-            find(l, false, "the value %s of %s%s was removed",
-                 a->values[i]->name, v->path, was->name);
+        if (fate == HTE_REMOVED) {
+            find(l, HTE_WARNED, "the value %s of %s%s was removed", value->name,
+                 v->path, was->name);
+        } else if (fate == HTE_RENAMED) {
+            find(l, HTE_NOTED, "the value %s of %s%s was renamed to %s",
+                 value->name, v->path, was->name, name);
+        } else if (fate == HTE_CONFUSED && !confused) {
+            confused = true;
+            find(l, HTE_MISREAD, "the value %s of %s%s would be read as %s",
+                 value->name, v->path, was->name,
+                 name != NULL ? name : "a plain number");
         }
     }
 }
@@ -400,100 +93,169 @@ static bool is_marker(const Field *field)
 {
     size_t len = strlen(field->name);
 
-    return field->number >= FIRST_HASHED && len > strlen(MARKER) &&
+    return field->number >= HTE_FIRST_HASHED && len > strlen(MARKER) &&
            strcmp(field->name + len - strlen(MARKER), MARKER) == 0;
 }
 
-static void
-list_field(const struct listing *l, const struct views *v, const Field *was)
+static bool has_marker(const Message *message, const Field *field)
 {
-    const Field *next = field_of(&v->next, was->number);
-    enum verdict verdict = judge(v, was);
+    size_t len = strlen(field->name);
+
+    for (size_t i = 0; i < message->n_fields; i++) {
+        const char *name = message->fields[i]->name;
+
+        if (strncmp(name, field->name, len) == 0 &&
+            strcmp(name + len, MARKER) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A default is the value of each stored message that lacks the field, and an
+ * empty list or None may be stored by leaving the field out.  Without notes,
+ * only a new marker shows that an empty default has been replaced. */
+static void list_traits(const struct listing *l,
+                        const struct hte_views *v,
+                        const Field *was,
+                        const Field *next)
+{
+    const Hardtack__Hub__Note *a = hte_form_note(v->was.form, was),
+                              *b = hte_form_note(v->next.form, next);
+    uint32_t before = a != NULL && b != NULL ? a->traits : 0,
+             after = a != NULL && b != NULL ? b->traits : 0;
+    bool differ = a != NULL && b != NULL
+                      ? a->default_hash != b->default_hash
+                      : !has_marker(v->was.message, was) &&
+                            has_marker(v->next.message, next);
+
+    if ((before & ~after & HTI_TRAIT_NULLABLE) != 0) {
+        find(l, HTE_WARNED, "the field %s%s can no longer be None", v->path,
+             was->name);
+    } else if (differ && !was->required &&
+               ((before | after) & HTI_TRAIT_VARIES) == 0 &&
+               (before & after & HTI_TRAIT_NO_DEFAULT) == 0) {
+        find(l, HTE_WARNED, "the default of %s%s has changed", v->path,
+             was->name);
+    }
+    if (was->repeated && (~before & after & HTI_TRAIT_SET) != 0) {
+        find(l, HTE_WARNED, "the list %s%s has become a set", v->path,
+             was->name);
+    }
+}
+
+static void
+list_oneof(const struct listing *l, const struct hte_views *v, const Field *was)
+{
+    for (size_t i = 0; i < v->next.message->n_fields; i++) {
+        const Field *other = v->next.message->fields[i];
+
+        /* A pair that `was` has is named only once. */
+        if ((other->number > was->number ||
+             hte_view_field(&v->was, other->number) == NULL) &&
+            hte_newly_exclude(v, was->number, other->number)) {
+            find(l, HTE_MISREAD,
+                 "the fields %s%s and %s%s are now in one oneof", v->path,
+                 was->name, v->path, other->name);
+        }
+    }
+}
+
+static void
+list_field(const struct listing *l, const struct hte_views *v, const Field *was)
+{
+    const Field *next = hte_view_field(&v->next, was->number);
+    enum hte_verdict verdict = hte_views_judge(v, was);
     char types[HTE_FINDING_MAX];
 
     if (next == NULL) {
         if (!is_marker(was)) {
-            find(l, false, "the field %s%s was removed", v->path, was->name);
+            find(l, HTE_NOTED, "the field %s%s was removed", v->path,
+                 was->name);
         }
-    } else if (verdict != SILENT) {
-        tell_types(v, was, types);
-        find(l, verdict == MISREAD, "earlier code has %s", types);
+        return;
+    }
+    if (verdict != HTE_SILENT) {
+        hte_views_tell_types(v, was, types);
+        find(l, verdict, "earlier code has %s", types);
     } else if (strcmp(was->name, next->name) != 0) {
-        find(l, false, "the field %s%s was renamed to %s", v->path, was->name,
-             next->name);
-    } else {
-        list_values(l, v, was, next);
+        find(l, HTE_NOTED, "the field %s%s was renamed to %s", v->path,
+             was->name, next->name);
+    }
+    if (verdict != HTE_MISREAD) {
+        list_values(l, v, was);
+        list_traits(l, v, was, next);
+    }
+    if (next->oneof != 0) {
+        list_oneof(l, v, was);
     }
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): descend() limits the depth */
-static void list_message(struct listing *l, const struct views *v)
+static void list_new_field(const struct listing *l,
+                           const struct hte_views *v,
+                           const Field *next)
 {
-    struct views inner;
+    const Hardtack__Hub__Note *note =
+        hte_field_in(v->was.message, next->number) == NULL
+            ? hte_form_note(v->next.form, next)
+            : NULL;
+
+    if (hte_newly_requires(v, next)) {
+        find(l, HTE_MISREAD, "the field %s%s is now required", v->path,
+             next->name);
+    } else if (note != NULL && (note->traits & HTI_TRAIT_NO_DEFAULT) != 0) {
+        find(l, HTE_WARNED,
+             "the new field %s%s has no default, so it is zero or empty in all "
+             "that is stored",
+             v->path, next->name);
+    }
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): hte_views_descend() limits the depth */
+static void list_message(struct listing *l, const struct hte_views *v)
+{
+    struct hte_views inner;
 
     for (size_t i = 0; i < v->was.message->n_fields; i++) {
         const Field *was = v->was.message->fields[i];
 
         list_field(l, v, was);
-        if (judge(v, was) != MISREAD && descend(v, was, &inner) &&
-            is_new_pair(l, &inner)) {
+        if (hte_views_judge(v, was) != HTE_MISREAD &&
+            hte_views_descend(v, was, &inner) && is_new_pair(l, &inner)) {
             list_message(l, &inner);
         }
     }
     for (size_t i = 0; i < v->next.message->n_fields; i++) {
-        const Field *next = v->next.message->fields[i];
-
-        if (is_newly_required(v, next)) {
-            find(l, true, "the field %s%s is now required", v->path,
-                 next->name);
-        }
+        list_new_field(l, v, v->next.message->fields[i]);
     }
-}
-
-static const Hardtack__Admin__Method *method_of(const struct hte_form *form,
-                                                const char *name)
-{
-    for (size_t i = 0; i < form->description->n_methods; i++) {
-        if (strcmp(form->description->methods[i]->name, name) == 0) {
-            return form->description->methods[i];
-        }
-    }
-    return NULL;
 }
 
 /* A stored post has the request of a method. */
 static void list_methods(struct listing *l, const struct hte_change *c)
 {
     for (size_t i = 0; i < c->was->description->n_methods; i++) {
-        const Hardtack__Admin__Method *was = c->was->description->methods[i];
-        const Hardtack__Admin__Method *next = method_of(c->next, was->name);
-        struct views v = {
-            .was = {c->was, hte_form_message(c->was, was->input), NULL},
-            .next = {c->next, NULL, NULL}};
+        const char *name = c->was->description->methods[i]->name;
+        const struct hte_views v = hte_views_of_request(c, name);
 
-        l->method = NULL;
-        if (next == NULL) {
-            find(l, false, "the method %s was removed", was->name);
-            continue;
-        }
-        l->method = was->name;
-        v.now = v.was;
-        v.next.message = hte_form_message(c->next, next->input);
-        if (v.was.message != NULL && v.next.message != NULL) {
+        l->method = v.next.message != NULL ? name : NULL;
+        if (v.next.message == NULL) {
+            find(l, HTE_NOTED, "the method %s was removed", name);
+        } else if (v.was.message != NULL) {
             list_message(l, &v);
         }
     }
 }
 
 /* A misspelt name would give the migration a default for every state. */
-static void list_taken(const struct listing *l, const struct views *v)
+static void list_taken(const struct listing *l, const struct hte_views *v)
 {
     for (size_t i = 0; v->next.taken != NULL && i < v->next.taken->n_fields;
          i++) {
         const Field *taken = v->next.taken->fields[i];
 
-        if (field_of(&v->was, taken->number) == NULL && !is_marker(taken)) {
-            find(l, false,
+        if (hte_view_field(&v->was, taken->number) == NULL &&
+            !is_marker(taken)) {
+            find(l, HTE_NOTED,
                  "the migration takes %s, which the code before does not store",
                  taken->name);
         }
@@ -505,13 +267,13 @@ void hte_change_list(const struct hte_change *change,
                      void *arg)
 {
     struct listing l = {.fn = fn, .arg = arg};
-    const struct views v = states_of(change);
+    const struct hte_views v = hte_views_of_state(change, false);
 
     if (v.was.message != NULL && v.next.message != NULL) {
         list_message(&l, &v);
         list_taken(&l, &v);
     } else if (v.was.message != NULL) {
-        find(&l, false, "the type no longer has a state");
+        find(&l, HTE_NOTED, "the type no longer has a state");
     }
     list_methods(&l, change);
 }

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* compare.h - finds out whether new code reads what earlier code has stored.
  *
- * Two forms are compared by the numbers of their fields, at every depth.  A
- * trial decode would not do, because protobuf-c accepts many wrong types.
- * docs/data.md lists the verdicts.
+ * Two forms are compared by the numbers of their fields, at every depth, and
+ * by the names of enum values, oneofs and defaults.  A trial decode would not
+ * do, because protobuf-c accepts many wrong types. docs/data.md lists the
+ * verdicts.
  *
  * Any thread may call these functions. */
 #ifndef HTE_ENTITY_FORM_COMPARE_H
@@ -20,16 +21,32 @@ struct hte_change {
     const struct hte_form *was, *now, *next;
 };
 
-/* misreads is true if `next` would misread a state that has the field.
- * Otherwise the finding is only worth a warning. */
-typedef void (*hte_finding_fn)(void *arg, bool misreads, const char *text);
+enum hte_verdict {
+    HTE_SILENT,
+    HTE_NOTED,  /* it is worth a warning, but what is still read stays the same
+                 */
+    HTE_WARNED, /* some values may read differently, but the code is accepted */
+    HTE_MISREAD /* the code is refused if a stored value is affected */
+};
+typedef void (*hte_finding_fn)(void *arg,
+                               enum hte_verdict verdict,
+                               const char *text);
+
+/* Calls fn for each difference between the forms. */
 void hte_change_list(const struct hte_change *change,
                      hte_finding_fn fn,
                      void *arg);
-/* Returns whether `next` would misread this packed state.  If so, it writes the
- * rest of a sentence that begins with the entity's name to why. */
-bool hte_change_misreads(const struct hte_change *change,
-                         ht_bytes state,
-                         char why[HTE_FINDING_MAX]);
+/* These two functions call fn for each value that `next` would misread in a
+ * packed state, and in the packed request of a post.  The text is the rest of a
+ * sentence that begins with the entity's name. */
+void hte_change_check_state(const struct hte_change *change,
+                            ht_bytes state,
+                            hte_finding_fn fn,
+                            void *arg);
+void hte_change_check_post(const struct hte_change *change,
+                           const char *method,
+                           ht_bytes request,
+                           hte_finding_fn fn,
+                           void *arg);
 
 #endif /* HTE_ENTITY_FORM_COMPARE_H */

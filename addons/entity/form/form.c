@@ -2,15 +2,20 @@
 /* form.c - builds the form of a type of entity, and packs and unpacks it. */
 #include "addons/entity/form/form.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
-#include "addons/entity/form.pb-c.h"
+#include "base/data/table.h"
 #include "proto/arena.h"
 #include "proto/pb.h"
 #include "typed/describe.h"
+#include "typed/field.h"
 
 #define MEMORY_MAX     ((size_t)16 << 20)
 #define ATTACHED_FIELD 19998
+#define NOTES_FIELD    6
+#define NUMBER_BYTES   32
 
 static ht_bytes pack(struct hti_arena *memory, const ProtobufCMessage *message)
 {
@@ -26,6 +31,72 @@ static char *name_of(const ProtobufCMessageDescriptor *message)
     return (char *)(uintptr_t)(message != NULL ? message->name : "");
 }
 
+/* A number is written in decimal, so that a wider type has the same default. */
+static ht_bytes default_of(const ProtobufCFieldDescriptor *field,
+                           const void *value,
+                           char text[NUMBER_BYTES])
+{
+    if (field->label == PROTOBUF_C_LABEL_REPEATED ||
+        field->type == PROTOBUF_C_TYPE_MESSAGE) {
+        return (ht_bytes){0};
+    }
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        const char *string = *(const char *const *)value;
+
+        return hti_bytes_of(string != NULL ? string : "");
+    }
+    if (field->type == PROTOBUF_C_TYPE_BYTES) {
+        const ProtobufCBinaryData *bytes = value;
+
+        return (ht_bytes){bytes->data, bytes->len};
+    }
+    if (field->type == PROTOBUF_C_TYPE_DOUBLE) {
+        (void)snprintf(text, NUMBER_BYTES, "%.17g", *(const double *)value);
+    } else if (field->type == PROTOBUF_C_TYPE_FLOAT) {
+        (void)snprintf(text, NUMBER_BYTES, "%.9g",
+                       (double)*(const float *)value);
+    } else {
+        (void)snprintf(text, NUMBER_BYTES, "%" PRId64,
+                       hti_field_size(field) == sizeof(int64_t)
+                           ? *(const int64_t *)value
+                       : field->type == PROTOBUF_C_TYPE_UINT32
+                           ? (int64_t) * (const uint32_t *)value
+                           : (int64_t) * (const int32_t *)value);
+    }
+    return hti_bytes_of(strcmp(text, "0") != 0 ? text : "");
+}
+
+struct noting {
+    struct hti_arena *memory;
+    Hardtack__Hub__Notes notes;
+};
+
+/* A note has only a hash, because a default may be large, or a secret. */
+static void add_notes(void *arg, const ProtobufCMessageDescriptor *type)
+{
+    struct noting *n = arg;
+    const void *empty = hti_arena_message(n->memory, type);
+
+    for (unsigned i = 0; empty != NULL && i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+        bool has_traits = (field->flags & HTI_FIELD_HAS_TRAITS) != 0;
+        char text[NUMBER_BYTES];
+        ht_bytes value =
+            has_traits
+                ? hti_bytes_of(field->reserved2)
+                : default_of(field, hti_field_member(empty, field), text);
+        Hardtack__Hub__Note *note =
+            hti_arena_add(n->memory, &n->notes.fields, &n->notes.n_fields,
+                          &hardtack__hub__note__descriptor);
+
+        if (note != NULL) {
+            note->traits = has_traits ? field->reserved_flags : 0;
+            note->default_hash =
+                value.len > 0 ? hti_hash_alike(value.data, value.len, 0) : 0;
+        }
+    }
+}
+
 static struct hte_form *build(struct hti_arena *memory,
                               const ht_entity_type *type)
 {
@@ -34,11 +105,12 @@ static struct hte_form *build(struct hti_arena *memory,
     const ProtobufCService *service = type->actor.behavior->service;
     const ProtobufCMessageDescriptor *roots[] = {
         type->state, type->migration != NULL ? type->migration->old : NULL};
+    struct noting noting = {memory, HARDTACK__HUB__NOTES__INIT};
     ht_bytes packed;
 
-    if (hti_admin_describe_stored(memory,
-                                  service != NULL ? service->descriptor : NULL,
-                                  roots, 2, &types) != HT_OK) {
+    if (hti_admin_describe_stored(
+            memory, service != NULL ? service->descriptor : NULL, roots, 2,
+            add_notes, &noting, &types) != HT_OK) {
         return NULL;
     }
     packed = pack(memory, &types.base);
@@ -48,6 +120,7 @@ static struct hte_form *build(struct hti_arena *memory,
     is.old = name_of(roots[1]);
     is.version = type->version;
     is.migrates_to = type->migration != NULL ? type->migration->to : 0;
+    is.notes = &noting.notes;
     packed = pack(memory, &is.base);
     return hti_arena_starved(memory) ? NULL : hte_form_unpack(packed);
 }
@@ -72,6 +145,50 @@ hte_form_message(const struct hte_form *form, const char *name)
     return NULL;
 }
 
+const Hardtack__Hub__Note *hte_form_note(const struct hte_form *form,
+                                         const Hardtack__Admin__Field *field)
+{
+    size_t at = 0, count = form->notes != NULL ? form->notes->n_fields : 0;
+
+    for (size_t i = 0; i < form->description->n_messages; i++) {
+        const Hardtack__Admin__MessageType *type =
+            form->description->messages[i];
+
+        for (size_t k = 0; k < type->n_fields && at < count; k++, at++) {
+            if (type->fields[k] == field) {
+                return form->notes->fields[at];
+            }
+        }
+    }
+    return NULL;
+}
+
+bool hte_form_equals(const struct hte_form *a, const struct hte_form *b)
+{
+    return a != NULL && b != NULL && hti_bytes_equal(a->packed, b->packed);
+}
+
+bool hte_form_resembles(const struct hte_form *a, const struct hte_form *b)
+{
+    return a != NULL && b != NULL && hti_bytes_equal(a->plain, b->plain);
+}
+
+/* Removes the last field of a message if it has this number, and returns its
+ * value. */
+static ht_bytes cut_last(ht_bytes *message, uint32_t number)
+{
+    ht_bytes rest = *message;
+    struct hte_field field;
+
+    while (hte_field_next(&rest, &field)) {
+        if (field.number == number && rest.len == 0) {
+            message->len -= field.whole.len;
+            return field.value;
+        }
+    }
+    return (ht_bytes){0};
+}
+
 static bool has(const struct hte_form *form, const char *name)
 {
     return name[0] == '\0' || hte_form_message(form, name) != NULL;
@@ -90,6 +207,10 @@ static bool fill(struct hte_form *form, ht_bytes packed)
                                              packed.len > 0 ? packed.data : "",
                                              packed.len),
                               packed.len};
+    form->plain = (ht_bytes){form->packed.data,
+                             form->packed.data != NULL ? packed.len : 0};
+    (void)cut_last(&form->plain, NOTES_FIELD);
+    form->notes = is->notes;
     form->types = (ht_bytes){is->types.data, is->types.len};
     form->description = hardtack__admin__description__unpack(
         allocator, is->types.len, is->types.data);
@@ -139,14 +260,5 @@ void hte_form_attach(struct hti_bytes *description, const struct hte_form *form)
 
 ht_bytes hte_form_detach(ht_bytes *description)
 {
-    ht_bytes rest = *description;
-    struct hte_field field;
-
-    while (hte_field_next(&rest, &field)) {
-        if (field.number == ATTACHED_FIELD && rest.len == 0) {
-            description->len -= field.whole.len;
-            return field.value;
-        }
-    }
-    return (ht_bytes){0};
+    return cut_last(description, ATTACHED_FIELD);
 }

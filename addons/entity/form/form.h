@@ -11,6 +11,7 @@
 
 #include <hardtack/entity.h>
 
+#include "addons/entity/form.pb-c.h"
 #include "addons/entity/form/stamp.h"
 #include "proto/admin/admin.pb-c.h"
 
@@ -19,7 +20,9 @@
 struct hte_form {
     struct hti_arena *memory;
     ht_bytes packed; /* the whole form, as a hardtack.hub.Form */
-    ht_bytes types;  /* the description, packed */
+    ht_bytes plain;  /* the beginning of that, without the notes */
+    const Hardtack__Hub__Notes *notes; /* NULL if release 0.4.0 has made it */
+    ht_bytes types;                    /* the description, packed */
     const Hardtack__Admin__Description *description;
     /* The name of the state's message, or "" if the type has no state. */
     const char *state;
@@ -39,6 +42,15 @@ void hte_form_free(struct hte_form *form); /* does nothing for NULL */
 /* Returns the message type with this name, or NULL. */
 const Hardtack__Admin__MessageType *
 hte_form_message(const struct hte_form *form, const char *name);
+
+/* Returns the note of one of the form's fields, or NULL if it has none. */
+const Hardtack__Hub__Note *hte_form_note(const struct hte_form *form,
+                                         const Hardtack__Admin__Field *field);
+
+/* These two functions return false if a form is NULL.  The second one compares
+ * all but the notes, which is all that release 0.4.0 has recorded. */
+bool hte_form_equals(const struct hte_form *a, const struct hte_form *b);
+bool hte_form_resembles(const struct hte_form *a, const struct hte_form *b);
 
 /* Returns whether a stored state must be migrated before it has the fields that
  * the form describes.  form may be NULL. */

@@ -26,7 +26,7 @@ _Effect: TypeAlias = (
 )
 # name, number, protobuf-c's type and label, flags, the indexes of the oneof's
 # first field and of the marker (or -1), the type of a message or an enum,
-# and the functions dump and load of a conversion
+# the functions dump and load of a conversion, and the meaning, traits and default that the check of a changed type sees
 _Field: TypeAlias = tuple[
     str,
     int,
@@ -37,6 +37,8 @@ _Field: TypeAlias = tuple[
     int,
     MessageType | EnumType | None,
     tuple[Any, Any] | None,
+    str,
+    int,
     str,
 ]
 # kind, node, name, arguments

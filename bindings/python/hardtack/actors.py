@@ -208,6 +208,7 @@ class Shape:
         state = MessageType(
             schema.full_name(cls) + "State", base, types.SimpleNamespace
         )
+        state.owner = cls
         self.state = schema.define(state, attributes, cls.__name__)
         _native.encode(
             state.native, self.defaults

@@ -15,7 +15,7 @@ import zlib
 from collections.abc import Callable, Iterable, Mapping
 from typing import Annotated, Any
 
-from . import _native, conversions, hints, models
+from . import _native, conversions, defaults, hints, models
 from .conversions import UNCHANGED, Conversion
 from .restorer import Restorer, default_of, has_own_constructor
 
@@ -121,6 +121,9 @@ class FieldType:
     oneof: int = 0  # fields with the same value exclude each other; 0: none
     meaning: str = ""  # the name of the class that a text or a number stands for, such as "Decimal"
     conversion: Conversion = UNCHANGED  # of the whole field
+    # The check of a changed type compares these two; see defaults.py.
+    traits: int = 0
+    default: str = ""
 
 
 class MessageType:
@@ -136,6 +139,7 @@ class MessageType:
         is_box: bool = False,
     ) -> None:
         self.name = name
+        self.owner = cls  # the class that declares the defaults of the fields
         self.fields: list[FieldType] = []
         self.native = _native.message_type(name, cls, factory, restorer, is_box)
         if isinstance(restorer, Restorer):
@@ -170,6 +174,8 @@ class MessageType:
                 if f.conversion is UNCHANGED
                 else (f.conversion.dump, f.conversion.load),
                 f.meaning,
+                f.traits,
+                f.default,
             )
             for i, f in enumerate(ordered)
         )
@@ -490,7 +496,9 @@ def _field(owner: str, name: str, hint: Any, where: str) -> FieldType:
         (note.number for note in reversed(notes) if isinstance(note, Field)),
         number_of(name),
     )
+    field.traits = defaults.NO_DEFAULT | (defaults.SET if origin in SETS else 0)
     if nullable:
+        field.traits, field.default = field.traits | defaults.NULLABLE, "None"
         # As in proto3, a oneof of its own tells other languages that the field may be absent.
         field.flags |= _native.NULLABLE
         field.oneof = field.number if field.kind != "message" else 0
@@ -516,6 +524,8 @@ def _define(
         fields.append(field)
         if default is not NO_DEFAULT:
             field.flags |= _native.DEFAULTED
+            field.default, varies = defaults.describe(message.owner, name, default)
+            field.traits = field.traits & ~defaults.NO_DEFAULT | varies
             if (default is not None) if nullable else (repeated and default):
                 marker = name + MARKER_SUFFIX
                 fields.append(

@@ -121,12 +121,12 @@ static bool define_field(const struct tables *t, unsigned i, PyObject *row)
     htpy_descriptor *pb = &t->pb[i];
     struct htpy_field *field = &t->fields[i];
     int oneof, marker, number;
-    unsigned type, label;
-    PyObject *inner, *conversion, *meaning;
+    unsigned type, label, traits;
+    PyObject *inner, *conversion, *meaning, *fallback;
 
-    if (!PyArg_ParseTuple(row, "UiIIIiiOOU", &field->name, &number, &type,
+    if (!PyArg_ParseTuple(row, "UiIIIiiOOUIU", &field->name, &number, &type,
                           &label, &field->flags, &oneof, &marker, &inner,
-                          &conversion, &meaning) ||
+                          &conversion, &meaning, &traits, &fallback) ||
         (conversion != Py_None &&
          !PyArg_ParseTuple(conversion, "OO", &field->dump, &field->load))) {
         return false;
@@ -145,7 +145,10 @@ static bool define_field(const struct tables *t, unsigned i, PyObject *row)
         .id = (uint32_t)number,
         .type = (ProtobufCType)type,
         .label = (ProtobufCLabel)label,
+        .reserved_flags = traits,
+        .reserved2 = (void *)(uintptr_t)keep_text(fallback),
         .flags =
+            HTI_FIELD_HAS_TRAITS |
             (oneof >= 0 ? PROTOBUF_C_FIELD_FLAG_ONEOF : 0u) |
             (field->flags & HTPY_PACKED ? PROTOBUF_C_FIELD_FLAG_PACKED : 0u)};
     set_place(pb, oneof >= 0 ? (unsigned)oneof : i);
@@ -155,7 +158,7 @@ static bool define_field(const struct tables *t, unsigned i, PyObject *row)
         pb->descriptor = keep_text(meaning);
         pb->flags |= pb->descriptor != NULL ? HTI_FIELD_HAS_MEANING : 0;
     }
-    return pb->name != NULL && set_inner(pb, inner);
+    return pb->name != NULL && pb->reserved2 != NULL && set_inner(pb, inner);
 }
 
 static void sort_by_name(const struct tables *t)

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stored.c - looks for the values that new code would misread, in a packed
+ * state or in the arguments of a stored post. */
+#include <stdarg.h>
+
+#include "addons/entity/form/view.h"
+#include "base/text/utf8.h"
+#include "proto/pb.h"
+
+struct search {
+    hte_finding_fn fn;
+    void *arg;
+    const char *method; /* of the post; NULL in a state */
+};
+
+/* A migration does not convert a post, so the advice is for states only. */
+__attribute__((format(printf, 3, 4))) static void
+report(const struct search *s, const char *advice, const char *format, ...)
+{
+    char fact[HTE_FINDING_MAX], text[HTE_FINDING_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)hti_utf8_format_v(fact, sizeof(fact), format, args);
+    va_end(args);
+    if (s->method != NULL) {
+        (void)hti_utf8_format(
+            text, sizeof(text),
+            "has a post to %s that %s; keep the request while such posts wait",
+            s->method, fact);
+    } else {
+        (void)hti_utf8_format(text, sizeof(text), "%s; %s", fact, advice);
+    }
+    s->fn(s->arg, HTE_MISREAD, text);
+}
+
+static bool has_field(ht_bytes packed, uint32_t number)
+{
+    struct hte_field field;
+
+    while (hte_field_next(&packed, &field)) {
+        if (field.number == number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_number(const struct search *s,
+                         const struct hte_views *v,
+                         const Field *was,
+                         uint64_t stored)
+{
+    const struct hte_enums enums = hte_views_enums(v, was);
+    int32_t number = (int32_t)(uint32_t)stored;
+
+    if (hte_enum_fate(&enums, number) == HTE_CONFUSED) {
+        const char *name = hte_enum_name(enums.next, number);
+
+        report(s,
+               "give each value of the enum its old number, or add a migration",
+               "stores %s%s as %s, which the new code would read as %s",
+               v->path, was->name, hte_enum_name(enums.was, number),
+               name != NULL ? name : "a plain number");
+    }
+}
+
+/* A list of numbers may be packed into one field. */
+static void check_enum(const struct search *s,
+                       const struct hte_views *v,
+                       const Field *was,
+                       const struct hte_field *field)
+{
+    struct hti_pb_in in;
+    uint64_t number;
+
+    if (field->wire == HTI_PB_VARINT) {
+        check_number(s, v, was, field->integer);
+        return;
+    }
+    for (in = hti_pb_open(field->value); hti_pb_varint(&in, &number);) {
+        check_number(s, v, was, number);
+    }
+}
+
+/* Checks what one field of `was` means together with the rest of the message.
+ * In proto3, an absent enum stands for its value 0. */
+static void check_context(const struct search *s,
+                          const struct hte_views *v,
+                          const Field *was,
+                          ht_bytes packed)
+{
+    const Field *next = hte_view_field(&v->next, was->number);
+
+    if (was->type == TYPE(ENUM) && !was->repeated && !was->optional &&
+        was->oneof == 0 && !has_field(packed, was->number)) {
+        check_number(s, v, was, 0);
+    }
+    for (size_t i = 0;
+         next != NULL && next->oneof != 0 && i < v->next.message->n_fields;
+         i++) {
+        const Field *other = v->next.message->fields[i];
+
+        if (hte_newly_exclude(v, was->number, other->number) &&
+            has_field(packed, was->number) &&
+            has_field(packed, other->number)) {
+            report(s, "add a migration",
+                   "stores both %s%s and %s%s, which the new code has in one "
+                   "oneof",
+                   v->path, was->name, v->path, other->name);
+        }
+    }
+}
+
+static void
+check_whole(const struct search *s, const struct hte_views *v, ht_bytes packed)
+{
+    for (size_t i = 0; i < v->was.message->n_fields; i++) {
+        if (hte_field_in(v->gone, v->was.message->fields[i]->number) == NULL) {
+            check_context(s, v, v->was.message->fields[i], packed);
+        }
+    }
+    for (size_t i = 0; i < v->next.message->n_fields; i++) {
+        const Field *next = v->next.message->fields[i];
+
+        if (hte_newly_requires(v, next) && !has_field(packed, next->number)) {
+            report(s, "make it optional",
+                   "lacks %s%s, which the new code requires", v->path,
+                   next->name);
+        }
+    }
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): hte_views_descend() limits the depth */
+static void
+check(const struct search *s, const struct hte_views *v, ht_bytes packed)
+{
+    struct hte_field field;
+    struct hte_views inner;
+
+    for (ht_bytes rest = packed; hte_field_next(&rest, &field);) {
+        const Field *was = hte_view_field(&v->was, field.number);
+        char types[HTE_FINDING_MAX];
+
+        if (was == NULL || !hte_may_have_written(was, field.wire) ||
+            hte_field_in(v->gone, field.number) != NULL) {
+            continue;
+        }
+        if (hte_views_judge(v, was) == HTE_MISREAD) {
+            hte_views_tell_types(v, was, types);
+            report(s,
+                   hte_field_in(v->next.taken, was->number) != NULL
+                       ? "give it the old type there"
+                       : "add a migration",
+                   "stores %s", types);
+        } else if (was->type == TYPE(ENUM)) {
+            check_enum(s, v, was, &field);
+        } else if (hte_views_descend(v, was, &inner)) {
+            check(s, &inner, field.value);
+        }
+    }
+    check_whole(s, v, packed);
+}
+
+void hte_change_check_state(const struct hte_change *change,
+                            ht_bytes state,
+                            hte_finding_fn fn,
+                            void *arg)
+{
+    uint32_t to = change->next->migrates_to;
+    bool is_migrated = !hte_stamp_is_below(state, to);
+    const struct hte_views v = hte_views_of_state(change, is_migrated);
+
+    if (state.len > 0 && v.was.message != NULL && v.next.message != NULL &&
+        (is_migrated || change->was->version < to)) {
+        check(&(struct search){fn, arg, NULL}, &v, state);
+    }
+}
+
+void hte_change_check_post(const struct hte_change *change,
+                           const char *method,
+                           ht_bytes request,
+                           hte_finding_fn fn,
+                           void *arg)
+{
+    const struct hte_views v = hte_views_of_request(change, method);
+
+    if (v.was.message != NULL && v.next.message != NULL) {
+        check(&(struct search){fn, arg, method}, &v, request);
+    }
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* value.c - judges a changed type of one field, and a changed enum. */
+#include "addons/entity/form/value.h"
+
+#include <string.h>
+
+#include "base/text/utf8.h"
+#include "proto/pb.h"
+
+/* ---- types --------------------------------------------------------------- */
+
+/* The types of one family have the same encoding. */
+enum family { NONE, VARINT, ZIGZAG, FIXED32, FIXED64, FLOAT, DOUBLE, SIZED };
+
+static const struct kind {
+    const char *name;
+    enum family family;
+    int bits; /* of an integer */
+    bool is_signed;
+} kinds[] = {
+    [TYPE(INT32)] = {"int32", VARINT, 32, true},
+    [TYPE(SINT32)] = {"sint32", ZIGZAG, 32, true},
+    [TYPE(SFIXED32)] = {"sfixed32", FIXED32, 32, true},
+    [TYPE(INT64)] = {"int64", VARINT, 64, true},
+    [TYPE(SINT64)] = {"sint64", ZIGZAG, 64, true},
+    [TYPE(SFIXED64)] = {"sfixed64", FIXED64, 64, true},
+    [TYPE(UINT32)] = {"uint32", VARINT, 32, false},
+    [TYPE(FIXED32)] = {"fixed32", FIXED32, 32, false},
+    [TYPE(UINT64)] = {"uint64", VARINT, 64, false},
+    [TYPE(FIXED64)] = {"fixed64", FIXED64, 64, false},
+    [TYPE(FLOAT)] = {"float", FLOAT, 0, false},
+    [TYPE(DOUBLE)] = {"double", DOUBLE, 0, false},
+    [TYPE(BOOL)] = {"bool", VARINT, 0, false},
+    [TYPE(ENUM)] = {"enum", VARINT, 0, false},
+    [TYPE(STRING)] = {"string", SIZED, 0, false},
+    [TYPE(BYTES)] = {"bytes", SIZED, 0, false},
+    [TYPE(MESSAGE)] = {"message", SIZED, 0, false},
+};
+
+static const struct kind *kind_of(const Field *field)
+{
+    static const struct kind unknown = {"unknown", NONE, 0, false};
+    size_t type = (size_t)field->type;
+
+    return type > 0 && type <= TYPE(MESSAGE) ? &kinds[type] : &unknown;
+}
+
+bool hte_may_have_written(const Field *field, uint32_t wire)
+{
+    static const uint32_t wires[] = {
+        [FIXED32] = 5, [FLOAT] = 5, [FIXED64] = 1, [DOUBLE] = 1, [SIZED] = 2};
+
+    return wire == wires[kind_of(field)->family] ||
+           (field->repeated && wire == HTI_PB_LEN);
+}
+
+/* Returns what a Python program keeps in a scalar field, such as "Decimal". */
+static const char *meaning_of(const Field *field)
+{
+    return field->type == TYPE(MESSAGE) || field->type == TYPE(ENUM)
+               ? ""
+               : field->type_name;
+}
+
+static enum hte_verdict judge_value(const Field *was, const Field *next)
+{
+    const struct kind *a = kind_of(was), *b = kind_of(next);
+
+    if (a->family != b->family) {
+        return HTE_MISREAD;
+    }
+    if (strcmp(meaning_of(was), meaning_of(next)) != 0) {
+        return meaning_of(next)[0] == '\0' && next->type != TYPE(MESSAGE)
+                   ? HTE_WARNED
+                   : HTE_MISREAD;
+    }
+    if (a == b || (was->type == TYPE(STRING) && next->type == TYPE(BYTES))) {
+        return HTE_SILENT;
+    }
+    if (a->family == SIZED) {
+        return was->type == TYPE(BYTES) || next->type == TYPE(BYTES)
+                   ? HTE_WARNED
+                   : HTE_MISREAD;
+    }
+    return a->bits == 32 && b->bits == 64 && (b->is_signed || !a->is_signed)
+               ? HTE_SILENT
+               : HTE_WARNED;
+}
+
+const char *hte_type_text(const Field *field, char text[HTE_TYPE_BYTES])
+{
+    (void)hti_utf8_format(
+        text, HTE_TYPE_BYTES, "%s%s", field->repeated ? "a list of " : "",
+        field->type_name[0] != '\0' ? field->type_name : kind_of(field)->name);
+    return text;
+}
+
+enum hte_verdict hte_judge_types(const Field *was, const Field *next)
+{
+    enum hte_verdict verdict = judge_value(was, next);
+
+    if (was->repeated && !next->repeated && verdict != HTE_MISREAD) {
+        return kind_of(was)->family == SIZED ? HTE_WARNED : HTE_MISREAD;
+    }
+    return verdict;
+}
+
+/* ---- enums --------------------------------------------------------------- */
+
+const Enum *hte_enum_of(const struct hte_form *form, const Field *field)
+{
+    for (size_t i = 0; field != NULL && field->type == TYPE(ENUM) &&
+                       i < form->description->n_enums;
+         i++) {
+        if (strcmp(form->description->enums[i]->name, field->type_name) == 0) {
+            return form->description->enums[i];
+        }
+    }
+    return NULL;
+}
+
+const char *hte_enum_name(const Enum *type, int32_t number)
+{
+    for (size_t i = 0; type != NULL && i < type->n_values; i++) {
+        if (type->values[i]->number == number) {
+            return type->values[i]->name;
+        }
+    }
+    return NULL;
+}
+
+static const int32_t *number_of(const Enum *type, const char *name)
+{
+    for (size_t i = 0; i < type->n_values; i++) {
+        if (strcmp(type->values[i]->name, name) == 0) {
+            return &type->values[i]->number;
+        }
+    }
+    return NULL;
+}
+
+/* A number may have several names, and one of them is enough to keep it. */
+static enum hte_fate fate_of(const Enum *was, const Enum *next, int32_t number)
+{
+    const char *name = hte_enum_name(next, number);
+    bool confused = name != NULL && number_of(was, name) != NULL;
+
+    for (size_t i = 0; i < was->n_values; i++) {
+        const int32_t *found = was->values[i]->number == number
+                                   ? number_of(next, was->values[i]->name)
+                                   : NULL;
+
+        if (found != NULL && *found == number) {
+            return HTE_SAME;
+        }
+        confused |= found != NULL;
+    }
+    return confused ? HTE_CONFUSED : name != NULL ? HTE_RENAMED : HTE_REMOVED;
+}
+
+enum hte_fate hte_enum_fate(const struct hte_enums *e, int32_t number)
+{
+    enum hte_fate fate;
+
+    if (e->next == NULL || hte_enum_name(e->was, number) == NULL) {
+        return HTE_SAME;
+    }
+    fate = fate_of(e->was, e->next, number);
+    /* The number was removed earlier, so a new name for it is a new meaning. */
+    if (hte_enum_name(e->now, number) == NULL) {
+        if (e->now != NULL && hte_enum_name(e->next, number) == NULL) {
+            return HTE_SAME;
+        }
+        return fate == HTE_RENAMED ? HTE_CONFUSED : fate;
+    }
+    /* What has happened to the number up to `now` was judged at that time. */
+    return fate_of(e->was, e->now, number) == HTE_SAME ? fate : HTE_SAME;
+}

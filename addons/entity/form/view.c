@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* view.c - follows one message through the forms of a change. */
+#include "addons/entity/form/view.h"
+
+#include <string.h>
+
+#include "base/text/utf8.h"
+#include "proto/pb.h"
+
+const Field *hte_field_in(const Message *message, uint32_t number)
+{
+    for (size_t i = 0; message != NULL && i < message->n_fields; i++) {
+        if (message->fields[i]->number == number) {
+            return message->fields[i];
+        }
+    }
+    return NULL;
+}
+
+const Field *hte_view_field(const struct hte_view *view, uint32_t number)
+{
+    const Field *taken = hte_field_in(view->taken, number);
+
+    return taken != NULL ? taken : hte_field_in(view->message, number);
+}
+
+static struct hte_view inner_view(const struct hte_view *view,
+                                  const Field *field)
+{
+    struct hte_view inner = {.form = view->form};
+
+    if (field != NULL && field->type == TYPE(MESSAGE)) {
+        inner.message = hte_form_message(view->form, field->type_name);
+    }
+    return inner;
+}
+
+bool hte_views_descend(const struct hte_views *v,
+                       const Field *was,
+                       struct hte_views *in)
+{
+    if (was->type != TYPE(MESSAGE)) {
+        return false;
+    }
+    in->gone = NULL;
+    in->was = inner_view(&v->was, was);
+    in->now = inner_view(&v->now, hte_view_field(&v->now, was->number));
+    in->next = inner_view(&v->next, hte_view_field(&v->next, was->number));
+    in->depth = v->depth + 1;
+    (void)hti_utf8_format(in->path, sizeof(in->path), "%s%s.", v->path,
+                          was->name);
+    return in->was.message != NULL && in->next.message != NULL &&
+           in->depth <= HTI_PB_DEPTH_MAX;
+}
+
+struct hte_views hte_views_of_state(const struct hte_change *c,
+                                    bool is_migrated)
+{
+    struct hte_views v = {
+        .was = {c->was, hte_form_message(c->was, c->was->state), NULL},
+        .now = {c->now, hte_form_message(c->now, c->now->state), NULL},
+        .next = {c->next, hte_form_message(c->next, c->next->state), NULL}};
+
+    if (c->was->version < c->next->migrates_to && is_migrated) {
+        v.gone = hte_form_message(c->next, c->next->old);
+    } else if (c->was->version < c->next->migrates_to) {
+        v.next.taken = hte_form_message(c->next, c->next->old);
+        if (c->now->migrates_to == c->next->migrates_to) {
+            v.now.taken = hte_form_message(c->now, c->now->old);
+        }
+    }
+    return v;
+}
+
+/* Returns the request of the method, which is none if the form lacks that. */
+static struct hte_view request_of(const struct hte_form *form,
+                                  const char *method)
+{
+    struct hte_view view = {.form = form};
+
+    for (size_t i = 0; i < form->description->n_methods; i++) {
+        if (strcmp(form->description->methods[i]->name, method) == 0) {
+            view.message =
+                hte_form_message(form, form->description->methods[i]->input);
+        }
+    }
+    return view;
+}
+
+struct hte_views hte_views_of_request(const struct hte_change *c,
+                                      const char *method)
+{
+    return (struct hte_views){.was = request_of(c->was, method),
+                              .now = request_of(c->now, method),
+                              .next = request_of(c->next, method)};
+}
+
+/* Python's maps, tuples and nested lists are messages whose fields count from
+ * 1, and its classes have hashed numbers.  Neither can read the other. */
+static bool are_strangers(struct hte_view a, struct hte_view b)
+{
+    if (a.message == NULL || b.message == NULL || a.message->n_fields == 0 ||
+        b.message->n_fields == 0) {
+        return false;
+    }
+    return (a.message->fields[0]->number >= HTE_FIRST_HASHED) !=
+           (b.message->fields[0]->number >= HTE_FIRST_HASHED);
+}
+
+static enum hte_verdict judge_pair(const struct hte_view *from,
+                                   const Field *was,
+                                   const struct hte_view *to,
+                                   const Field *next)
+{
+    return are_strangers(inner_view(from, was), inner_view(to, next))
+               ? HTE_MISREAD
+               : hte_judge_types(was, next);
+}
+
+enum hte_verdict hte_views_judge(const struct hte_views *v, const Field *was)
+{
+    const Field *now = hte_view_field(&v->now, was->number);
+    const Field *next = hte_view_field(&v->next, was->number);
+
+    if (next == NULL ||
+        (now != NULL &&
+         judge_pair(&v->now, now, &v->next, next) == HTE_SILENT &&
+         judge_pair(&v->was, was, &v->now, now) != HTE_SILENT)) {
+        return HTE_SILENT;
+    }
+    return judge_pair(&v->was, was, &v->next, next);
+}
+
+struct hte_enums hte_views_enums(const struct hte_views *v, const Field *was)
+{
+    return (struct hte_enums){
+        hte_enum_of(v->was.form, was),
+        hte_enum_of(v->now.form, hte_view_field(&v->now, was->number)),
+        hte_enum_of(v->next.form, hte_view_field(&v->next, was->number))};
+}
+
+static bool share_oneof(const struct hte_view *view, uint32_t a, uint32_t b)
+{
+    const Field *one = hte_view_field(view, a),
+                *other = hte_view_field(view, b);
+
+    return one != NULL && other != NULL && one->oneof != 0 &&
+           one->oneof == other->oneof &&
+           (hte_field_in(view->taken, a) == NULL) ==
+               (hte_field_in(view->taken, b) == NULL);
+}
+
+bool hte_newly_exclude(const struct hte_views *v, uint32_t a, uint32_t b)
+{
+    return a != b && share_oneof(&v->next, a, b) &&
+           !share_oneof(&v->now, a, b) &&
+           (hte_view_field(&v->was, b) != NULL ||
+            hte_view_field(&v->now, b) != NULL);
+}
+
+bool hte_newly_requires(const struct hte_views *v, const Field *next)
+{
+    const Field *now = hte_field_in(v->now.message, next->number);
+
+    return next->required && (now == NULL || !now->required);
+}
+
+void hte_views_tell_types(const struct hte_views *v,
+                          const Field *was,
+                          char why[HTE_FINDING_MAX])
+{
+    char before[HTE_TYPE_BYTES], after[HTE_TYPE_BYTES];
+    bool taken = hte_field_in(v->next.taken, was->number) != NULL;
+
+    (void)hti_utf8_format(
+        why, HTE_FINDING_MAX, "%s%s as %s, and %s %s", v->path, was->name,
+        hte_type_text(was, before),
+        taken ? "the migration takes" : "the new code has",
+        hte_type_text(hte_view_field(&v->next, was->number), after));
+}
