@@ -15,7 +15,12 @@
 #define OLD     HTI_TEXT_OF(HTI_KV_TABLE_OLD_MS)
 #define WALL_MS "(1000 * extract(epoch FROM clock_timestamp()))::int8"
 /* The age of the last entry is negative if the clock was set back. */
-#define AGE_US "(1e6 * extract(epoch FROM clock_timestamp() - wall))::int8"
+#define AGE_US "(1e6 * date_part('epoch', clock_timestamp() - wall))::int8"
+
+/* While a long transaction runs, PostgreSQL keeps every version of a row that
+ * is updated, and a lookup by key visits them all.  The index lists them by
+ * their places in the table, so a backward scan finds the newest at once. */
+#define NEWEST " ORDER BY one DESC LIMIT 1"
 
 /* ---- the tables ---------------------------------------------------------- */
 
@@ -59,7 +64,7 @@ static const char adopt[] = "UPDATE hardtack_head SET cluster = $1, store = $2"
 enum { IDENTITY, VERSION, CLUSTER, STORE, PROCESS, FIELDS };
 static const char inspect[] = "SELECT identity::text, format::text, cluster,"
                               "  store, pg_backend_pid()::text"
-                              "  FROM hardtack_head";
+                              "  FROM hardtack_head" NEWEST;
 
 /* ---- the calls ----------------------------------------------------------- */
 
@@ -67,13 +72,15 @@ static const char inspect[] = "SELECT identity::text, format::text, cluster,"
  * tables are named in the order in which pg_restore drops them, so that it
  * meets no deadlock. */
 #define HERE                                                                   \
-    "hardtack_head h WHERE s.one AND h.one AND h.identity = $1::text::int8"    \
-    "  AND h.format <= " FORMAT                                                \
+    "(SELECT identity, format, created, n, wall, ctid AS version"              \
+    "    FROM hardtack_head" NEWEST ") h"                                      \
+    "  WHERE s.one AND h.identity = $1::text::int8 AND h.format <= " FORMAT    \
     "  AND current_setting('transaction_read_only') = 'off'"                   \
     "  AND current_setting('synchronous_commit') <> 'off'"
 #define SITE                                                                   \
-    "WITH site AS (SELECT h.n, s.n AS saved, CASE WHEN a.n IS NOT NULL THEN 0" \
-    "    WHEN $2::int8 < s.first THEN 1 ELSE 2 END::int8 AS anchor,"           \
+    "WITH site AS (SELECT h.n, h.version, s.n AS saved,"                       \
+    "    CASE WHEN a.n IS NOT NULL THEN 0"                                     \
+    "      WHEN $2::int8 < s.first THEN 1 ELSE 2 END::int8 AS anchor,"         \
     "    abs(" AGE_US ") / 1000 AS age_ms FROM hardtack_snapshot s"            \
     "  LEFT JOIN hardtack_log a ON a.n = $2 AND a.id = $3::int8, " HERE ")"
 #define IF_ANCHORED "(SELECT anchor FROM site) = 0"
@@ -81,15 +88,22 @@ _Static_assert(HTI_KV_ANCHOR_TRIMMED == 1 && HTI_KV_ANCHOR_LOST == 2 &&
                    HTI_KV_JUMP_IF_OLD == 1 && HTI_KV_JUMP_NOW == 2,
                "the statements have these numbers");
 
-/* The head, and at most 1,000 entries or a little more than 4 MiB of them. */
-#define ROWS_AND(more)                                                         \
-    "SELECT a, b, c, d, bytes FROM (SELECT 0, *, ''::bytea FROM site"          \
-    "  UNION ALL SELECT 1, n, id, time_ms, jump_ms, entry FROM ("              \
-    "    SELECT *, sum(length(entry)) OVER (ORDER BY n) AS total FROM ("       \
-    "      SELECT * FROM hardtack_log WHERE n > $2 AND " IF_ANCHORED           \
-    "      ORDER BY n LIMIT 1000) l) l"                                        \
-    "  WHERE total - length(entry) < 4194304" more                             \
-    ") r(place, a, b, c, d, bytes) ORDER BY place, a"
+/* The head, and those of the next `count` entries that meet the condition.  In
+ * it, `total` is the size of the rows up to and including that entry.  The rows
+ * need no sort, because the server runs the parts of a UNION ALL in their order
+ * unless the plan is parallel, which it cannot be for a part that reads `site`.
+ */
+#define ROWS(count, condition)                                                 \
+    "SELECT n, saved, anchor, age_ms, ''::bytea FROM site"                     \
+    "  UNION ALL SELECT n, id, time_ms, jump_ms, entry FROM ("                 \
+    "    SELECT *, sum(60 + length(entry)) OVER (ORDER BY n) AS total"         \
+    "    FROM hardtack_log WHERE n > $2 AND " IF_ANCHORED                      \
+    "    ORDER BY n LIMIT " count ") l WHERE " condition
+#define MANY_ROWS ROWS("1000", "total - length(entry) < 4194304")
+/* A statement that locks rows must fit its result into the server's buffer of
+ * 8 kB.  Otherwise the server writes to the socket before it commits, and a
+ * frozen or dead node makes it wait there with its locks. */
+#define FEW_ROWS ROWS("100", "total <= 6000")
 
 /* A restore of a dump makes the table anew or empties it.  A restore of the
  * files, and a failover, lead to a server with another start time. */
@@ -99,7 +113,12 @@ _Static_assert(HTI_KV_ANCHOR_TRIMMED == 1 && HTI_KV_ANCHOR_LOST == 2 &&
 
 /* The head's lock lasts until the commit, so entries become visible in their
  * order.  The clock is read for the time before it is read for `wall`, so no
- * moment counts twice. */
+ * moment counts twice.
+ *
+ * The update finds the row by its place, because it cannot scan backwards.  It
+ * begins at the version that the statement sees.  If other appends have
+ * committed since then, it goes on to the version that is locked, and checks
+ * its condition again.  So the condition names both places. */
 #define APPENDED                                                               \
     ", head AS (UPDATE hardtack_head SET n = n + 1,"                           \
     "    time_us = time_us + least(1000 * " STEP ", greatest(0, " AGE_US "))," \
@@ -107,10 +126,13 @@ _Static_assert(HTI_KV_ANCHOR_TRIMMED == 1 && HTI_KV_ANCHOR_LOST == 2 &&
     "      OR ($5 = 1 AND abs(" AGE_US ") > 1000 * " OLD ")"                   \
     "      THEN " WALL_MS " ELSE 0 END,"                                       \
     "    wall = clock_timestamp(), generation = " GENERATION                   \
-    "  WHERE one AND " IF_ANCHORED " RETURNING n, time_us, jump_ms"            \
+    "  WHERE ctid = ANY (ARRAY(SELECT unnest(ARRAY[version, ("                 \
+    "    SELECT ctid FROM hardtack_head" NEWEST " FOR NO KEY UPDATE)])"        \
+    "    FROM site WHERE anchor = 0))"                                         \
+    "  RETURNING n, time_us, jump_ms"                                          \
     "), added AS (INSERT INTO hardtack_log"                                    \
     "  SELECT n, $4::int8, time_us / 1000, jump_ms, $6::bytea FROM head"       \
-    "  RETURNING *)"
+    "  RETURNING n, id, time_ms, jump_ms, ''::bytea)"
 
 /* Of two nodes that save at the same time, the second does nothing. */
 #define SAVED                                                                  \
@@ -118,7 +140,9 @@ _Static_assert(HTI_KV_ANCHOR_TRIMMED == 1 && HTI_KV_ANCHOR_LOST == 2 &&
     "  SET first = n, n = $2, id = $3, state = $4::bytea"                      \
     "  WHERE one AND n < $2 AND n = (SELECT saved FROM site)"                  \
     "    AND " IF_ANCHORED " RETURNING first"                                  \
-    "), trimmed AS (DELETE FROM hardtack_log WHERE n < (TABLE saved))"
+    "), trimmed AS (DELETE FROM hardtack_log"                                  \
+    "  WHERE n >= (SELECT first FROM hardtack_snapshot WHERE one)"             \
+    "    AND n < (TABLE saved))"
 
 enum { LOAD, POLL, APPEND, SAVE, STATEMENTS, PARAMETERS_MAX = 6 };
 static const struct {
@@ -129,10 +153,10 @@ static const struct {
     [LOAD] = {HTI_KV_TABLE_LOAD, 1,
               "SELECT s.n, s.id, (1000 * extract(epoch FROM h.created))::int8,"
               "  0::int8, s.state FROM hardtack_snapshot s, " HERE},
-    [POLL] = {HTI_KV_TABLE_POLL, 3, SITE ROWS_AND("")},
+    [POLL] = {HTI_KV_TABLE_POLL, 3, SITE MANY_ROWS},
     [APPEND] = {HTI_KV_TABLE_APPEND, 6,
-                SITE APPENDED ROWS_AND(" UNION ALL SELECT 2, * FROM added")},
-    [SAVE] = {HTI_KV_TABLE_SAVE, 4, SITE SAVED ROWS_AND("")},
+                SITE APPENDED FEW_ROWS " UNION ALL TABLE added"},
+    [SAVE] = {HTI_KV_TABLE_SAVE, 4, SITE SAVED FEW_ROWS},
 };
 
 /* A number of hardtack/args.h has the binary format of PostgreSQL's int8. */

@@ -120,7 +120,7 @@
  * unless they are done now.  The rows come in the order of r without a sort,
  * which would slow down every write; another order would fail the batch. */
 #define OUTCOMES(known)                                                        \
-    "SELECT n, id, CASE WHEN id IN (TABLE done) THEN 'done'"                   \
+    "SELECT n, NULL, CASE WHEN id IN (TABLE done) THEN 'done'"                 \
     "  WHEN n IN (SELECT n FROM " known ") THEN 'exists' ELSE 'denied' END"    \
     "  FROM r"
 #define APPEND_OUTCOMES                                                        \
@@ -146,6 +146,10 @@ static const Oid types[HTP_COLUMNS] = {TEXT, INT8,  TEXT, INT8, TEXT,
  * n, the place in the batch, and by its id, and then gives the outcome.  In a
  * statement that reads, a record follows, or NULLs if there is none.
  *
+ * A statement that locks rows has NULL for the id, so that a whole batch fits
+ * into the server's buffer of 8 kB.  Otherwise the server writes to the socket
+ * before it commits, and a frozen or dead node makes it wait with its locks.
+ *
  * Rows of shards are locked in their order, against deadlocks.  Two batches
  * share a record only if one has a late copy, and the limit on a wait for a
  * lock ends a deadlock of those.  All requests of a batch have the same type,
@@ -164,7 +168,7 @@ static const struct {
          "  ON CONFLICT (type, shard) DO UPDATE SET token = EXCLUDED.token"
          "    WHERE s.epoch = EXCLUDED.epoch AND s.token <= EXCLUDED.token"
          "  RETURNING shard)"
-         "SELECT n, id, CASE WHEN shard IN (TABLE done) THEN 'done'"
+         "SELECT n, NULL, CASE WHEN shard IN (TABLE done) THEN 'done'"
          "  ELSE 'denied' END FROM r ORDER BY n",
          NULL},
     [HTP_READ] =
@@ -317,7 +321,8 @@ static bool names(const PGresult *result, int row, size_t index, ht_bytes id)
 
     return row < PQntuples(result) && PQnfields(result) > FIELD_OUTCOME &&
            field_is(result, row, FIELD_N, (ht_bytes){&n, sizeof(n)}) &&
-           field_is(result, row, FIELD_ID, id);
+           (PQgetisnull(result, row, FIELD_ID) ||
+            field_is(result, row, FIELD_ID, id));
 }
 
 static ht_err outcome_of(const char *word)

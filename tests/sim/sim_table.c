@@ -111,11 +111,15 @@ static void load(struct database *db, ht_args *rows)
             db->state);
 }
 
-/* Returns whether the log has the anchor.  Some replies are cut short. */
-static bool
-poll_log(const struct database *db, uint64_t n, uint64_t id, ht_args *rows)
+/* Returns whether the log has the anchor.  Some replies are cut short, and
+ * those of statements that lock may have no entry. */
+static bool poll_log(const struct database *db,
+                     uint64_t n,
+                     uint64_t id,
+                     bool locks,
+                     ht_args *rows)
 {
-    uint64_t last = n + (below(4) == 0 ? 1 + below(3) : 1000);
+    uint64_t last = n + (below(4) == 0 ? !locks + below(3) : 1000);
     enum hts_table_anchor anchor = HTI_KV_ANCHOR_FOUND;
 
     if (n < db->first) {
@@ -151,6 +155,7 @@ static void append(struct database *db, ht_reader *args, ht_args *rows)
     }
     db->replaced = false;
     db->log[++db->n] = entry;
+    entry.packed.len = 0;
     put_entry(rows, &entry);
 }
 
@@ -163,7 +168,9 @@ static void execute(struct statement *statement, ht_args *rows)
     statement->database = NULL;
     if (strcmp(statement->method, HTI_KV_TABLE_LOAD) == 0) {
         load(db, rows);
-    } else if (!poll_log(db, n, ht_read_u64(&args), rows)) {
+    } else if (!poll_log(db, n, ht_read_u64(&args),
+                         strcmp(statement->method, HTI_KV_TABLE_POLL) != 0,
+                         rows)) {
         return;
     } else if (strcmp(statement->method, HTI_KV_TABLE_APPEND) == 0) {
         append(db, &args, rows);

@@ -33,6 +33,16 @@ static const char settings[] =
     "  CASE current_setting('synchronous_commit')"
     "    WHEN 'off' THEN set_config('synchronous_commit', 'on', $1) END";
 
+/* The server gives up a client whose machine is gone after 10 s, and not after
+ * a quarter of an hour.  It sends keepalives in case it waits for the rest of a
+ * transaction.  A server that lacks or reserves these settings is left alone.
+ * Behind a pooler they would concern the pooler's socket, and not ours. */
+static const char socket_settings[] =
+    "SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES"
+    "  ('tcp_user_timeout', '10s'), ('tcp_keepalives_idle', '10s'),"
+    "  ('tcp_keepalives_interval', '2s')) wanted(name, value) USING (name)"
+    "  WHERE context = 'user'";
+
 /* ---- failures ------------------------------------------------------------ */
 
 /* libpq writes a line for each host that it has tried.  The indented lines
@@ -249,7 +259,10 @@ void htp_session_send(struct htp_session *session,
 
 ht_err htp_session_settle(struct htp_session *session)
 {
-    begin(session, send_settings(session, false));
+    const struct htp_query query = {.text = socket_settings};
+
+    begin(session,
+          send_settings(session, false) && send_text(session->conn, &query));
     session->settled = htp_session_wait(session) == HT_OK;
     return session->err;
 }

@@ -27,7 +27,9 @@
  * follow, as in struct hts_table_entry. */
 #define HTI_KV_TABLE_POLL "Poll"
 /* It takes the anchor, the new entry's id, an hts_table_jump and the bytes.
- * The reply is that of a poll just before, and then the new entry. */
+ * The reply is that of a poll just before, and then the new entry without its
+ * bytes.  The database locks a row for this call and the next, so their replies
+ * are short, and may have none of the entries after the anchor. */
 #define HTI_KV_TABLE_APPEND "Append"
 /* It takes the anchor and the state there.  It replaces an older snapshot, and
  * deletes the entries before that one.  The reply is that of a poll. */

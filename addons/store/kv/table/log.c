@@ -100,6 +100,18 @@ end_all(struct hts_table_log *log, struct hts_table_waits *list, ht_err err)
     }
 }
 
+static void end_call(struct hts_table_log *log)
+{
+    log->call = NULL;
+    hti_bytes_fini(&log->own);
+    log->own = (struct hti_bytes){0};
+}
+
+static bool is_under_way(const struct hts_table_log *log, const char *method)
+{
+    return log->call != NULL && strcmp(log->call, method) == 0;
+}
+
 /* A front sends a write in doubt again, and the stored answer then comes from
  * an entry whose commit was confirmed. */
 void hts_table_log_fail(struct hts_table_log *log, const char *why)
@@ -107,7 +119,7 @@ void hts_table_log_fail(struct hts_table_log *log, const char *why)
     (void)hti_utf8_copy(log->why, sizeof(log->why), why, strlen(why));
     log->numbers.up = false;
     log->numbers.failures++;
-    log->call = NULL;
+    end_call(log);
     log->own_id = 0;
     log->must_tick = log->must_save = false;
     log->pausing = true;
@@ -237,7 +249,11 @@ hts_table_log_next(struct hts_table_log *log, uint64_t random, ht_args *args)
     }
     ht_args_bytes(args, bytes.data, bytes.len);
     args->err = bytes.failed ? HT_ENOMEM : args->err;
-    hti_bytes_fini(&bytes);
+    if (is_under_way(log, HTI_KV_TABLE_APPEND)) {
+        log->own = bytes;
+    } else {
+        hti_bytes_fini(&bytes);
+    }
     return log->call;
 }
 
@@ -360,18 +376,21 @@ static ht_err apply(struct hts_table_log *log, const struct row *row)
 static ht_err apply_rows(struct hts_table_log *log, ht_reader *rows)
 {
     uint64_t before = log->numbers.applied;
-    bool is_behind = before < log->head;
+    bool is_owed = before < log->head && is_under_way(log, HTI_KV_TABLE_POLL);
     ht_err err = HT_OK;
     struct row row;
 
     while (err == HT_OK && read_row(rows, &row)) {
         log->head = MAX(log->head, row.numbers[0]);
+        if (log->own.len > 0 && row.numbers[1] == log->own_id) {
+            row.bytes = (ht_bytes){log->own.data, log->own.len};
+        }
         if (row.numbers[0] == log->numbers.applied + 1) {
             err = apply(log, &row);
         }
     }
     /* Somebody has deleted entries, and polling at once would never end. */
-    return err == HT_OK && is_behind && log->numbers.applied == before
+    return err == HT_OK && is_owed && log->numbers.applied == before
                ? HT_ECORRUPT
                : err;
 }
@@ -447,7 +466,6 @@ void hts_table_log_take(struct hts_table_log *log, ht_bytes rows)
     ht_err err = HT_EPROTO;
     struct row first;
 
-    log->call = NULL;
     log->heard_ms = log->now_ms;
     log->due_ms = log->now_ms + POLL_MS;
     if (read_row(&reader, &first)) {
@@ -460,6 +478,7 @@ void hts_table_log_take(struct hts_table_log *log, ht_bytes rows)
                             : "the log or its snapshot is damaged, or a newer "
                               "release has written it");
     }
+    end_call(log);
 }
 
 /* ---- for the member ------------------------------------------------------ */

@@ -46,7 +46,8 @@ struct hts_table_log {
     uint64_t due_ms;  /* of the next call, unless there is a reason before */
     bool pausing;     /* no reason counts */
     bool must_tick, must_save;
-    uint64_t own_id; /* of our entry that is not applied yet; 0: none */
+    uint64_t own_id;      /* of our entry that is not applied yet; 0: none */
+    struct hti_bytes own; /* its bytes, while the append is under way */
 
     struct hts_table_waits queued, sent; /* writes; `sent` are in that entry */
     /* Reads: those that wait for a call, for its reply, and for the entries up
