@@ -147,6 +147,7 @@ ht_err htp_client_start(ht_node *node,
         err = htp_dial_wait(dial, &cause);
     }
     if (err == HT_OK) {
+        htp_tables_log_schema(node, htp_dial_site(dial));
         err = spawn(node, type, conninfo, htp_dial_site(dial)->identity, json);
     }
     if (cause != NULL) {

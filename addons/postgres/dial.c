@@ -73,6 +73,9 @@ static ht_err prepare_entities(struct htp_session *session,
     if (err == HT_OK) {
         err = htp_tables_inspect(session, expected->identity, ret_site);
     }
+    if (err == HT_OK && first) {
+        err = htp_tables_locate(session, "hardtack_shard", ret_site);
+    }
     if (err == HT_OK && first && expected->json) {
         err = htp_tables_make_copies(session);
     }

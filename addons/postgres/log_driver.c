@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <hardtack/node.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -280,6 +281,18 @@ spawn(ht_node *node, const char *conninfo, const struct htp_log_names *names)
     return err;
 }
 
+static void
+log_site(ht_node *node, const char *store, const struct htp_site *site)
+{
+    htp_tables_log_schema(node, site);
+    if (site->created) {
+        ht_node_log(
+            node, HT_LOG_WARN, "HT-KV-CREATED", "store=%s text=%s", store,
+            "the database had no store, so this node has created a new, empty "
+            "one; if there was one before, check the url and the search_path");
+    }
+}
+
 ht_err htp_log_driver_start(ht_node *node,
                             const char *cluster,
                             const char *store,
@@ -301,6 +314,7 @@ ht_err htp_log_driver_start(ht_node *node,
         err = htp_dial_wait(first, &cause);
     }
     if (err == HT_OK) {
+        log_site(node, store, htp_dial_site(first));
         memcpy(names.identity, htp_dial_site(first)->identity,
                sizeof(names.identity));
         err = spawn(node, conninfo, &names);

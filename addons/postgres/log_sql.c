@@ -231,29 +231,38 @@ static ht_err try_statements(struct htp_session *session)
     return session->err;
 }
 
-static ht_err
-create_store(struct htp_session *session, ht_bytes state, uint64_t time_ms)
+/* Does nothing to a store that exists.  Sets the fields of the site that are
+ * for a node's start. */
+static ht_err create_store(struct htp_session *session,
+                           ht_bytes state,
+                           uint64_t time_ms,
+                           struct htp_site *site)
 {
     char time_text[24];
 
     (void)snprintf(time_text, sizeof(time_text), "%" PRIu64, time_ms);
     if (run(session, &(struct htp_query){.text = make}) != HT_OK ||
-        try_statements(session) != HT_OK) {
+        htp_tables_locate(session, "hardtack_head", site) != HT_OK ||
+        try_statements(session) != HT_OK ||
+        run(session, &(struct htp_query){
+                         .text = create,
+                         .count = 2,
+                         .values = (const char *[]){time_text, state.data},
+                         .lengths = (int[]){0, (int)state.len},
+                         .formats = (int[]){0, 1}}) != HT_OK) {
         return session->err;
     }
-    return run(session, &(struct htp_query){
-                            .text = create,
-                            .count = 2,
-                            .values = (const char *[]){time_text, state.data},
-                            .lengths = (int[]){0, (int)state.len},
-                            .formats = (int[]){0, 1}});
+    site->created = PQntuples(session->result) > 0;
+    return HT_OK;
 }
 
-ht_err
-htp_log_import(struct htp_session *session, ht_bytes state, uint64_t time_ms)
+ht_err htp_log_import(struct htp_session *session,
+                      ht_bytes state,
+                      uint64_t time_ms,
+                      struct htp_site *site)
 {
-    if (create_store(session, state, time_ms) == HT_OK &&
-        PQntuples(session->result) == 0) {
+    if (create_store(session, state, time_ms, site) == HT_OK &&
+        !site->created) {
         return htp_session_fail(
             session, HT_EEXIST,
             "the database has a store; stop its nodes, and drop the tables "
@@ -310,7 +319,7 @@ ht_err htp_log_prepare(struct htp_session *session,
     bool first = names->identity[0] == '\0';
 
     if (first &&
-        (create_store(session, (ht_bytes){"", 0}, 0) != HT_OK ||
+        (create_store(session, (ht_bytes){"", 0}, 0, ret_site) != HT_OK ||
          run(session, &(struct htp_query){.text = adopt,
                                           .count = 2,
                                           .values = values}) != HT_OK)) {

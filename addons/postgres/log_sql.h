@@ -32,9 +32,11 @@ HT_MUSTUSE ht_err htp_log_send(struct htp_session *session,
 
 /* Makes the tables if there are none, and creates a store in them from a
  * snapshot whose time is time_ms.  The first node gives it its names.  Blocks,
- * and fails as htp_session_wait(), or with HT_EEXIST if there is a store. */
+ * and fails as htp_session_wait(), or with HT_EEXIST if there is a store.
+ * The site must be zeroed, and gets its schemas also after HT_EEXIST. */
 HT_MUSTUSE ht_err htp_log_import(struct htp_session *session,
                                  ht_bytes state,
-                                 uint64_t time_ms);
+                                 uint64_t time_ms,
+                                 struct htp_site *site);
 
 #endif /* HTP_LOG_SQL_H */

@@ -4,6 +4,7 @@
  * that holds the tables' identity and format version (tables.h). */
 #include "addons/postgres/tables.h"
 
+#include <hardtack/node.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -71,6 +72,16 @@ static const char inspect[] =
     "SELECT epoch, token::text,"
     "  extract(epoch FROM pg_postmaster_start_time())::text,"
     "  pg_backend_pid()::text FROM " HTP_LABEL;
+
+/* The server skips a schema that does not exist, or that the role may not use.
+ * That is normal for "$user", and otherwise a mistake that deserves the same
+ * warning. */
+static const char locate[] =
+    "SELECT nspname::text, first FROM pg_class c"
+    "  JOIN pg_namespace n ON n.oid = relnamespace, coalesce(nullif("
+    "    btrim(split_part(current_setting('search_path'), ',', 1), '\" '),"
+    "    '$user'), current_schema()) first"
+    "  WHERE c.oid = to_regclass($1) AND nspname NOT IN (first, lower(first))";
 
 ht_err htp_tables_make(struct htp_session *session)
 {
@@ -140,4 +151,32 @@ ht_err htp_tables_inspect(struct htp_session *session,
                    PQgetvalue(label, 0, SERVER));
     ret_site->pooled = htp_is_pooled(session, PQgetvalue(label, 0, PROCESS));
     return HT_OK;
+}
+
+ht_err htp_tables_locate(struct htp_session *session,
+                         const char *table,
+                         struct htp_site *site)
+{
+    htp_session_send(
+        session,
+        &(struct htp_query){.text = locate, .count = 1, .values = &table});
+    if (htp_session_wait(session) == HT_OK && PQntuples(session->result) == 1 &&
+        PQnfields(session->result) == 2) {
+        (void)snprintf(site->schema, sizeof(site->schema), "%s",
+                       PQgetvalue(session->result, 0, 0));
+        (void)snprintf(site->first_schema, sizeof(site->first_schema), "%s",
+                       PQgetvalue(session->result, 0, 1));
+    }
+    return session->err;
+}
+
+void htp_tables_log_schema(ht_node *node, const struct htp_site *site)
+{
+    if (site->schema[0] != '\0') {
+        ht_node_log(node, HT_LOG_WARN, "HT-POSTGRES-SCHEMA",
+                    "schema=%s first=%s text=%s", site->schema,
+                    site->first_schema,
+                    "this node uses tables that are not in the first schema of "
+                    "its search_path, and may belong to another installation");
+    }
 }

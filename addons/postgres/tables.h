@@ -38,6 +38,11 @@ struct htp_site {
     char identity[HTP_IDENTITY_BYTES];
     char server[32]; /* when it was started, which tells servers apart */
     bool pooled;     /* a pooler is in between */
+    /* The rest is set only at a node's start. */
+    bool created; /* this connection has created the store */
+    /* The schema of the tables, and the first schema of the search_path.  Both
+     * are empty if they are the same. */
+    char schema[64], first_schema[64];
 };
 
 /* process is the text of pg_backend_pid() in a statement of that session. */
@@ -56,5 +61,12 @@ HT_MUSTUSE ht_err htp_tables_make_copies(struct htp_session *session);
 HT_MUSTUSE ht_err htp_tables_inspect(struct htp_session *session,
                                      const char *expected,
                                      struct htp_site *ret_site);
+
+/* Sets the two schemas of the site, for a table that exists. */
+HT_MUSTUSE ht_err htp_tables_locate(struct htp_session *session,
+                                    const char *table,
+                                    struct htp_site *site);
+/* Writes the line HT-POSTGRES-SCHEMA if the site has two schemas. */
+void htp_tables_log_schema(ht_node *node, const struct htp_site *site);
 
 #endif /* HTP_TABLES_H */

@@ -78,6 +78,7 @@ static ht_err pack_restored(struct hts_kv *state, struct hti_bytes *out)
 static int write_store(const char *url, struct hts_kv *state)
 {
     struct htp_session session = {.lock_ms = LOCK_MS};
+    struct htp_site site = {0};
     struct hti_bytes packed = {0};
     ht_err err = pack_restored(state, &packed);
     int code = EXIT_OK;
@@ -86,8 +87,14 @@ static int write_store(const char *url, struct hts_kv *state)
         code = cli_fail("kv restore: %s", ht_strerror(err));
     } else if (htp_login(&session, url) != HT_OK ||
                htp_log_import(&session, (ht_bytes){packed.data, packed.len},
-                              state->time_ms) != HT_OK) {
+                              state->time_ms, &site) != HT_OK) {
         code = cli_fail("kv restore: %s", session.why);
+    }
+    if (site.schema[0] != '\0') {
+        cli_error("kv restore: warning: the tables are in the schema %s, and "
+                  "not in %s, the first of the search_path; they may belong to "
+                  "another installation",
+                  site.schema, site.first_schema);
     }
     htp_session_fini(&session);
     hti_bytes_fini(&packed);

@@ -4,9 +4,10 @@ import signal
 import subprocess
 
 from alone_scenarios import get, put, start
-from harness import equal, scenario, until
+from harness import contains, equal, scenario, until
 from harness.alone import alone_config
 from harness.entities import Postgres, run_load
+from harness.node import ROOT
 
 
 def begin(scene, server, text):
@@ -86,3 +87,44 @@ def statements_stay_cheap_beside_a_long_transaction(scene):
                " UPDATE hardtack_head SET n = n WHERE ctid = at RETURNING ctid INTO at; END LOOP; END $$")
     after = pages()
     equal([new < old + 20 for old, new in zip(before, after, strict=True)], [True, True], f"{before} pages, and then {after}")
+
+
+def run_script(url):
+    """Returns the warnings of postgres.sql, which must not wait for a lock."""
+    done = subprocess.run(["psql", "-X", url, "--set=role=postgres", "-c", "SET lock_timeout = 1", "--file", ROOT / "config/postgres.sql"],
+                          capture_output=True, text=True, check=False)
+    equal(done.returncode, 0, done.stderr)
+    return done.stderr
+
+
+@scenario
+def the_script_locks_nothing_that_exists(scene):
+    server = Postgres(scene)
+    run_script(server.conninfo)
+    names = server.sql("SELECT string_agg(relname, ',') FROM pg_class WHERE relname LIKE 'hardtack%' AND relkind IN ('r', 'v')")
+    begin(scene, server, f"BEGIN; LOCK {names} IN ROW EXCLUSIVE MODE")
+    equal(run_script(server.conninfo), "")
+
+
+@scenario
+def tables_in_a_later_schema(scene):
+    server = Postgres(scene)
+    server.sql("CREATE SCHEMA staging")
+
+    def url(path):
+        return f"{server.conninfo} options=-csearch_path={path}"
+
+    def said(node):
+        return [node.log().count(event) for event in ("HT-KV-CREATED", "HT-POSTGRES-SCHEMA")]
+
+    live = start(scene, "live", alone_config(scene, server.conninfo))
+    put(live, "motd", "live")
+    equal(said(live), [1, 0])
+    live.run("backup", "backup")
+    contains(run_script(url("staging,public")), "schema public, and not in staging")
+    contains(scene.run("kv", "restore", "backup", url("staging,public"), code=1).err, "schema public, and not in staging")
+    for first in ("staging", "misspelt"):
+        node = start(scene, first, alone_config(scene, url(first + ",public")))
+        equal((get(node, "motd"), said(node)), ("live", [0, 2]))  # The store and the type have a line each.
+        contains(node.log(), "schema=public first=" + first)
+    equal(said(start(scene, "apart", alone_config(scene, url("STAGING")))), [1, 0])
