@@ -73,8 +73,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         reads += hts_table_log_ops.read(&log, on_read, &reads) == HT_OK;
         at += answer(&log, data + at, size - at);
         require(hts_table_log_due_ms(&log) != UINT64_MAX);
-        require(!log.numbers.up ||
-                (member.of_group && member.kv->restore == NULL));
+        require(log.serves || !log.numbers.up);
+        require(!log.serves || (member.of_group && member.kv->restore == NULL));
     }
     hts_table_log_fail(&log, "the member has stopped");
     require(reads == 0);

@@ -90,6 +90,22 @@ def a_standby_is_promoted_under_load(scene):
 
 
 @scenario
+def a_node_is_down_until_a_write_commits(scene):
+    """The store has no leases and the caller gives up, so only the node itself can try again."""
+    server = Postgres(scene)
+    node = start(scene, "a", alone_config(scene, server.conninfo, "request_timeout = 1s", types=""))
+    put(node, "motd")
+    server.sql("ALTER TABLE hardtack_log ADD CONSTRAINT no_room CHECK (false) NOT VALID")
+    until("a failed write", lambda: not node.run("call", "hardtack.kv", "Put", '{"key": "motd", "text": ""}', code=None).ok and "no_room" in node.log())
+    recoveries, appends = node.log().count("HT-KV-POSTGRES-UP"), node.metric("hardtack_store_postgres_appends_total")
+    until("it tries again", lambda: node.metric("hardtack_store_postgres_appends_total") >= appends + 2, pause=0.2)
+    until("a read", lambda: node.run("kv", "get", "motd", code=None).ok)
+    equal((node.metric("hardtack_store_postgres_up"), node.log().count("HT-KV-POSTGRES-UP")), (0, recoveries))
+    server.sql("ALTER TABLE hardtack_log DROP CONSTRAINT no_room")
+    until("it is up", lambda: node.metric("hardtack_store_postgres_up"), pause=0.2)
+
+
+@scenario
 def a_dump_is_restored(scene):
     server = Postgres(scene)
     nodes = Alone(scene, server.pooler(), size=2)

@@ -15,7 +15,8 @@
 #include "proto/pb.h"
 
 #define POLL_MS  100u
-#define PAUSE_MS 200u /* after a failure */
+#define PAUSE_MS 200u  /* after a failure */
+#define RETRY_MS 1000u /* from a failed append to an empty entry */
 /* A poll that finds the last entry this old is followed by an empty entry.  So
  * no step of the time is cut short while the database answers quickly. */
 #define TICK_MS (HTI_KV_TABLE_STEP_MS - POLL_MS)
@@ -53,7 +54,7 @@ static ht_err add_wait(struct hts_table_log *log,
 {
     struct hts_table_wait *wait;
 
-    if (!log->numbers.up) {
+    if (!log->serves) {
         return HT_ENOTLEADER;
     }
     if (log->waits_count >= WAITS_MAX || log->waits_bytes >= WAITS_BYTES_MAX) {
@@ -117,8 +118,11 @@ static bool is_under_way(const struct hts_table_log *log, const char *method)
 void hts_table_log_fail(struct hts_table_log *log, const char *why)
 {
     (void)hti_utf8_copy(log->why, sizeof(log->why), why, strlen(why));
-    log->numbers.up = false;
+    log->numbers.up = log->serves = false;
     log->numbers.failures++;
+    if (log->own_id != 0) {
+        log->retry_ms = log->now_ms + RETRY_MS;
+    }
     end_call(log);
     log->own_id = 0;
     log->must_tick = log->must_save = false;
@@ -307,7 +311,7 @@ static void on_own_entry(struct hts_table_log *log)
         log->own_id % SAVE_ODDS == 0 &&
         (log->numbers.applied >= log->numbers.saved + log->save_entries ||
          log->unsaved_bytes >= log->save_bytes);
-    log->own_id = 0;
+    log->own_id = log->retry_ms = 0;
     /* A member that has fallen behind the log's beginning has no anchor by
      * which it could notice a loss.  Its front would refuse this state for
      * ever. */
@@ -418,6 +422,24 @@ static bool has_gone_back(const struct hts_table_log *log,
            head->numbers[0] < log->head;
 }
 
+static bool needs_empty_entry(const struct hts_table_log *log, uint64_t age_ms)
+{
+    return (log->retry_ms != 0 && log->now_ms >= log->retry_ms) ||
+           (!log->member->withdrawn && age_ms >= TICK_MS &&
+            hts_kv_due_ms(log->member->kv) != UINT64_MAX);
+}
+
+static void serve(struct hts_table_log *log)
+{
+    log->seen = log->member->kv->revision + 1;
+    log->seen_since = log->member->kv->since;
+    log->serves = true;
+    if (log->retry_ms == 0) {
+        log->numbers.up = true;
+        log->why[0] = '\0';
+    }
+}
+
 static ht_err
 follow(struct hts_table_log *log, const struct row *head, ht_reader *rows)
 {
@@ -447,14 +469,10 @@ follow(struct hts_table_log *log, const struct row *head, ht_reader *rows)
         hts_table_log_fail(log, "an entry that was appended is not in the log");
         return HT_OK;
     }
-    log->must_tick = own_before == 0 && !log->member->withdrawn &&
-                     head->numbers[3] >= TICK_MS &&
-                     hts_kv_due_ms(log->member->kv) != UINT64_MAX;
+    log->must_tick =
+        own_before == 0 && needs_empty_entry(log, head->numbers[3]);
     if (log->phase == HTI_KV_TABLE_SERVING) {
-        log->seen = log->member->kv->revision + 1;
-        log->seen_since = log->member->kv->since;
-        log->numbers.up = true;
-        log->why[0] = '\0';
+        serve(log);
     }
     answer_reads(log, head->numbers[0]);
     return HT_OK;
@@ -506,7 +524,7 @@ static bool leads(void *arg)
 {
     const struct hts_table_log *log = arg;
 
-    return log->numbers.up;
+    return log->serves;
 }
 
 static uint64_t group_id(void *arg)
@@ -520,7 +538,7 @@ static const char *leader(void *arg)
 {
     const struct hts_table_log *log = arg;
 
-    return log->numbers.up ? ht_node_name(log->member->node) : "";
+    return log->serves ? ht_node_name(log->member->node) : "";
 }
 
 static void status_get(void *arg, ht_raft_status *ret_status)

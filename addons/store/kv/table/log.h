@@ -22,7 +22,7 @@ STAILQ_HEAD(hts_table_waits, hts_table_wait);
 
 /* Any thread may read these. */
 struct hts_table_numbers {
-    _Atomic uint64_t up; /* it serves, and the last call has succeeded */
+    _Atomic uint64_t up; /* it serves, and no failed append is outstanding */
     _Atomic uint64_t applied, saved; /* numbers of entries */
     _Atomic uint64_t polls, appends, failures, losses;
 };
@@ -33,6 +33,7 @@ struct hts_table_log {
     uint64_t save_entries, save_bytes; /* when a snapshot is due */
 
     enum hts_table_phase phase;
+    bool serves; /* it is in the last phase, and the last call has succeeded */
     uint64_t applied_id; /* with numbers.applied, this is the anchor */
     uint64_t head;       /* the last entry, as far as it is known */
     uint64_t unsaved_bytes;
@@ -46,6 +47,9 @@ struct hts_table_log {
     uint64_t due_ms;  /* of the next call, unless there is a reason before */
     bool pausing;     /* no reason counts */
     bool must_tick, must_save;
+    /* After a failed append, an empty entry is due at this time.  It is 0 again
+     * when an entry has been committed.  Reads may go on meanwhile. */
+    uint64_t retry_ms;
     uint64_t own_id;      /* of our entry that is not applied yet; 0: none */
     struct hti_bytes own; /* its bytes, while the append is under way */
 
@@ -56,7 +60,7 @@ struct hts_table_log {
     size_t waits_count, waits_bytes;
 
     struct hts_table_numbers numbers;
-    char why[256]; /* the last failure; "" after a success */
+    char why[256]; /* the last failure; "" while it is up */
 };
 
 /* The argument of these functions is a struct hts_table_log. */

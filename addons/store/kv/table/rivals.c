@@ -38,7 +38,7 @@ void hts_table_rivals_answer(const struct hts_table_rivals *rivals,
 {
     const struct hts_table_log *log = rivals->log;
     const struct hts_table_claim claim = own_claim(log);
-    bool up = log->numbers.up;
+    bool up = log->serves;
     ht_args reply = HT_ARGS_INIT;
 
     if (up && log->now_ms - log->heard_ms >= FRESH_MS) {

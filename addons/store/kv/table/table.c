@@ -151,7 +151,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     }
     hts_kv_member_publish(table->log.member);
     report(table, was_up);
-    if (table->log.numbers.up) {
+    if (table->log.serves) {
         hts_table_rivals_update(&table->rivals);
         hts_table_addresses_update(&table->addresses, table->log.member);
     }
