@@ -15,6 +15,7 @@
 
 #include "cli/plugins.h"
 #include "cli/shell/cli.h"
+#include "cli/start_check.h"
 #include "node/program/program.h"
 
 #define SYSTEM_CONFIG "/etc/hardtack/hardtack.conf"
@@ -22,7 +23,7 @@
 static struct start {
     struct cli cli;
     const char *file;
-    bool no_file;
+    bool no_file, only_check;
     const char *const *connect;
     size_t connect_count;
     const char *const *load;
@@ -159,6 +160,8 @@ static int run(void *arg)
                         ht_start_error());
     } else if (!isolates(in) && plugins_load(file) != HT_OK) {
         code = cli_fail("%s", plugins_error());
+    } else if (in->only_check) {
+        code = start_check(file);
     } else {
         err = hti_program_run(file, plugins_stop);
         code = err == HT_OK ? EXIT_OK : cli_fail("%s", ht_start_error());
@@ -178,6 +181,10 @@ static const ht_setting options[] = {
     {.name = "no-config",
      CLI_OPTION(BOOL, start, no_file),
      .help = "Read no configuration file."},
+    {.name = "check",
+     CLI_OPTION(BOOL, start, only_check),
+     .help = "Check the settings and the files that they name, and exit.  No "
+             "port, store or database is opened."},
     {.name = "connect",
      CLI_OPTION(LIST, start, connect),
      .value = "ADDRESS",

@@ -296,21 +296,28 @@ static ht_err start_tracing(struct hti_server *server)
     return err;
 }
 
-static ht_err build(struct hti_server *server, const ht_config *config)
+/* The caller releases *ret_keys, even after an error. */
+static ht_err read_security(struct hti_server *server,
+                            const ht_config *config,
+                            struct hti_keyring **ret_keys)
 {
-    struct hti_keyring *keys = NULL;
     ht_err err =
         hti_access_new(server->settings, &config->access, &server->access);
 
     if (err == HT_OK) {
         err = hti_settings_keys(server->settings, server->access, NULL,
-                                &server->log, &keys);
+                                &server->log, ret_keys);
     }
+    return err == HT_OK ? hti_server_read_tls(server, &server->tls) : err;
+}
+
+static ht_err build(struct hti_server *server, const ht_config *config)
+{
+    struct hti_keyring *keys = NULL;
+    ht_err err = read_security(server, config, &keys);
+
     if (err == HT_OK) {
         err = hti_keyring_new_peercred(&server->peercred);
-    }
-    if (err == HT_OK) {
-        err = hti_server_read_tls(server, &server->tls);
     }
     if (err == HT_OK) {
         err = hti_resolver_new(&server->resolver);
@@ -604,6 +611,25 @@ ht_err hti_node_start(const ht_config *config,
             (unsigned long long)server->incarnation, ht_version());
     *ret_node = server->node;
     return HT_OK;
+}
+
+ht_err hti_node_check(const ht_config *config)
+{
+    struct hti_settings *settings = NULL;
+    struct hti_server *server = NULL;
+    struct hti_keyring *keys = NULL;
+    ht_err err =
+        sodium_init() < 0 ? HT_EIO : hti_settings_new(config, &settings);
+
+    err = err == HT_OK ? server_new(settings, &server) : err;
+    if (server == NULL) {
+        hti_settings_free(settings);
+        return err;
+    }
+    err = err == HT_OK ? read_security(server, config, &keys) : err;
+    hti_keyring_unref(keys);
+    server_free(server);
+    return err;
 }
 
 ht_err hti_node_start_simulated(const ht_config *config,

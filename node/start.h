@@ -14,6 +14,11 @@ HT_MUSTUSE ht_err hti_node_start(const ht_config *config,
                                  const sigset_t *unblocked,
                                  ht_node **ret_node);
 
+/* Checks a configuration and reads its cookies and certificates, as a start
+ * does.  It opens no socket.  After an error, ht_start_error() has the reason.
+ */
+HT_MUSTUSE ht_err hti_node_check(const ht_config *config);
+
 /* Starts a node without loops, listeners and threads, which the platform
  * drives.  Before ht_node_free(), the platform ends its actors and links. */
 HT_MUSTUSE ht_err hti_node_start_simulated(const ht_config *config,

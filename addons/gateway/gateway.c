@@ -19,6 +19,7 @@
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/dashboard/dashboard.h"
 #include "addons/gateway/first_bytes.h"
+#include "addons/gateway/gateway.h"
 #include "addons/gateway/grpc/routes.h"
 #include "addons/gateway/http/caller.h"
 #include "addons/gateway/http/deflate.h"
@@ -146,10 +147,10 @@ static void review_clients(void *gateway)
     }
 }
 
-static ht_err build(struct ht_gateway *g,
-                    const ht_gateway_config *config,
-                    char *why,
-                    size_t len)
+static ht_err configure(struct ht_gateway *g,
+                        const ht_gateway_config *config,
+                        char *why,
+                        size_t len)
 {
     ht_err err = gw_config_copy(config, &g->config, why, len);
 
@@ -185,9 +186,16 @@ static ht_err build(struct ht_gateway *g,
     if (err == HT_OK) {
         err = load_pages(g, why, len);
     }
-    if (err == HT_OK) {
-        err = open_tls(g, why, len);
-    }
+    return err == HT_OK ? open_tls(g, why, len) : err;
+}
+
+static ht_err build(struct ht_gateway *g,
+                    const ht_gateway_config *config,
+                    char *why,
+                    size_t len)
+{
+    ht_err err = configure(g, config, why, len);
+
     if (err == HT_OK) {
         err = open_loops(g, why, len);
     }
@@ -210,6 +218,33 @@ static ht_err fail(ht_node *node, ht_err err, const char *why)
     ht_node_log(node, HT_LOG_ERROR, "HT-GATEWAY-START", "err=%s text=\"%s\"",
                 ht_errname(err), hti_error_message(start_error));
     return err;
+}
+
+static struct ht_gateway *gateway_new(ht_node *node)
+{
+    struct ht_gateway *g = calloc(1, sizeof(*g));
+
+    if (g == NULL) {
+        return NULL;
+    }
+    g->node = node;
+    g->first_protocol = &gw_first_bytes_protocol;
+    pthread_mutex_init(&g->lock, NULL);
+    pthread_mutex_init(&g->tls_lock, NULL);
+    pthread_cond_init(&g->ended, NULL);
+    gw_handovers_init(&g->handovers);
+    g->started_ms = ht_now_ms(g->node);
+    return g;
+}
+
+ht_err gw_check(ht_node *node, const ht_gateway_config *config)
+{
+    char why[400] = "";
+    struct ht_gateway *g = gateway_new(node);
+    ht_err err = g != NULL ? configure(g, config, why, sizeof(why)) : HT_ENOMEM;
+
+    ht_gateway_free(g);
+    return err == HT_OK ? HT_OK : fail(node, err, why);
 }
 
 ht_err ht_gateway_start(ht_node *node,
@@ -236,17 +271,10 @@ ht_err ht_gateway_start(ht_node *node,
     if (sodium_init() < 0) {
         return fail(node, HT_EIO, "libsodium does not start");
     }
-    g = calloc(1, sizeof(*g));
+    g = gateway_new(node);
     if (g == NULL) {
         return fail(node, HT_ENOMEM, "");
     }
-    g->node = node;
-    g->first_protocol = &gw_first_bytes_protocol;
-    pthread_mutex_init(&g->lock, NULL);
-    pthread_mutex_init(&g->tls_lock, NULL);
-    pthread_cond_init(&g->ended, NULL);
-    gw_handovers_init(&g->handovers);
-    g->started_ms = ht_now_ms(g->node);
     err = build(g, config, why, sizeof(why));
     if (err != HT_OK) {
         err = fail(node, err, why);

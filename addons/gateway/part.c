@@ -4,7 +4,7 @@
  * and stops with the node.  This file defines the part ht_gateway_part, which
  * reads the gateway's sections of the configuration file, and starts and stops
  * the gateway. */
-#include "addons/gateway/settings.h"
+#include "addons/gateway/part.h"
 
 #include <hardtack/gateway.h>
 #include <hardtack/layer.h>
@@ -13,8 +13,10 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "addons/gateway/gateway.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
+#include "addons/gateway/settings.h"
 #include "addons/gateway/token/issuer_settings.h"
 #include "base/report/setting.h"
 
@@ -101,6 +103,7 @@ const ht_setting gw_config_settings[] = {
      GATEWAY(LIST, names),
      .otherwise = "no others, or any with a certificate",
      .example = "chat.example.org",
+     .option = "gateway-names",
      .help =
          "The host names of this gateway.  * stands for all.  A request for "
          "another host gets status 421, because an attacker can let his own "
@@ -294,6 +297,7 @@ static void drop_rules(const ht_gateway_config *config)
     free((void *)(uintptr_t)config->rules);
 }
 
+/* If ret_part is NULL, the gateway is only checked. */
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
     ht_gateway_config config;
@@ -315,11 +319,19 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     }
     if (config.port != 0 || config.rules_count > 0 ||
         config.issuers_count > 0) {
-        err = ht_gateway_start(node, &config, &gateway);
+        err = ret_part != NULL ? ht_gateway_start(node, &config, &gateway)
+                               : gw_check(node, &config);
     }
     drop_rules(&config);
-    *ret_part = gateway;
+    if (ret_part != NULL) {
+        *ret_part = gateway;
+    }
     return err;
+}
+
+ht_err gw_part_check(ht_node *node, const ht_config_file *file)
+{
+    return start(node, file, NULL);
 }
 
 static bool ready(void *part, char *text, size_t len)

@@ -2,6 +2,8 @@
 /* part.c - defines ht_postgres_part, which reads the sections [postgres LABEL]
  * of the configuration file, assigns the storage to the types that they list,
  * and connects the key-value store to its log if [kv] names a section. */
+#include "addons/postgres/part.h"
+
 #include <hardtack/layer.h>
 #include <hardtack/postgres.h>
 #include <stdlib.h>
@@ -147,16 +149,28 @@ static ht_err connect_section(ht_node *node,
     return err;
 }
 
-/* The types of all sections are checked before any table is created. */
-static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+static bool is_used(const ht_config_file *file,
+                    const struct htp_section *section)
+{
+    return section->types_count > 0 || store_in(file, section) != NULL;
+}
+
+static ht_err check_password(const struct htp_section *section)
+{
+    char why[HTP_WHY_BYTES];
+    char *conninfo = htp_section_conninfo(section, why, sizeof(why));
+    ht_err err =
+        conninfo != NULL ? HT_OK : fail(section, HT_ECONFIG, NULL, why);
+
+    free(conninfo);
+    return err;
+}
+
+ht_err htp_part_check(ht_node *node, const ht_config_file *file)
 {
     const struct htp_section *at = NULL;
     ht_err err = HT_OK;
 
-    (void)ret_part;
-    if (ht_is_subprocess(node)) {
-        return HT_OK; /* its parent holds the connections */
-    }
     while (err == HT_OK &&
            (at = ht_config_next(file, HTP_SECTION, at)) != NULL) {
         if (at->json && at->types_count == 0) {
@@ -165,10 +179,27 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
         for (size_t i = 0; err == HT_OK && i < at->types_count; i++) {
             err = assign(node, at, at->types[i]);
         }
+        if (err == HT_OK && is_used(file, at)) {
+            err = check_password(at);
+        }
     }
+    return err;
+}
+
+/* All sections are checked before any table is created. */
+static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+{
+    const struct htp_section *at = NULL;
+    ht_err err;
+
+    (void)ret_part;
+    if (ht_is_subprocess(node)) {
+        return HT_OK; /* its parent holds the connections */
+    }
+    err = htp_part_check(node, file);
     while (err == HT_OK &&
            (at = ht_config_next(file, HTP_SECTION, at)) != NULL) {
-        if (at->types_count > 0 || store_in(file, at) != NULL) {
+        if (is_used(file, at)) {
             err = connect_section(node, at, store_in(file, at));
         }
     }

@@ -357,8 +357,9 @@ static void start_candidate(struct hti_subprocess *sub,
 
 /* The interpreter of a script is not kept, but must pass the same checks as any
  * other program. */
-static ht_err
-read_code(const ht_subprocess_spec *spec, struct hti_code *ret_code, char *why)
+ht_err hti_spec_read_code(const ht_subprocess_spec *spec,
+                          struct hti_code *ret_code,
+                          char *why)
 {
     struct hti_code interpreter;
     ht_err err;
@@ -382,7 +383,8 @@ static void read_file(void *arg)
     struct hti_reading *reading = arg;
     struct hti_version *version = reading->version;
 
-    reading->err = read_code(version->spec, &version->code, reading->why);
+    reading->err =
+        hti_spec_read_code(version->spec, &version->code, reading->why);
     if (reading->err == HT_OK) {
         hti_code_hash(&version->code, version->hash);
     }

@@ -215,6 +215,10 @@ ht_subprocess_spec *hti_spec_copy(const ht_subprocess_spec *spec);
 /* Returns the path of the file that is a release: the script, if there is one.
  */
 const char *hti_spec_path(const ht_subprocess_spec *spec);
+/* Works as hti_code_read() for the file of hti_spec_path().  Thread: any. */
+HT_MUSTUSE ht_err hti_spec_read_code(const ht_subprocess_spec *spec,
+                                     struct hti_code *ret_code,
+                                     char *why);
 /* Returns whether a process would be started in the same way by both. */
 bool hti_spec_runs_alike(const ht_subprocess_spec *a,
                          const ht_subprocess_spec *b);

@@ -2,6 +2,8 @@
 /* part.c - implements hardtack/subprocess.h: it checks a spec or a section
  * [subprocess NAME], and hands it to the manager.  The functions that take a
  * manager run in its callbacks, and the others in the program's thread. */
+#include "node/subprocess/part.h"
+
 #include <hardtack/layer.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -335,6 +337,29 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     while (err == HT_OK &&
            (at = ht_config_next(file, "subprocess", at)) != NULL) {
         err = apply(node, file, at);
+    }
+    return err;
+}
+
+ht_err hti_subprocess_part_check(ht_node *node, const ht_config_file *file)
+{
+    const ht_subprocess_spec *at = NULL;
+    char why[HTI_CODE_WHY_BYTES];
+    ht_err err = HT_OK;
+
+    (void)node;
+    while (err == HT_OK &&
+           (at = ht_config_next(file, "subprocess", at)) != NULL) {
+        ht_subprocess_spec *spec = NULL;
+        struct hti_code code;
+
+        err = complete(at, &spec);
+        if (err == HT_OK && hti_spec_read_code(spec, &code, why) != HT_OK) {
+            err = hti_start_fail(HT_ECONFIG, "%s: %s", at->name, why);
+        } else if (err == HT_OK) {
+            (void)close(code.fd);
+        }
+        free(spec);
     }
     return err;
 }

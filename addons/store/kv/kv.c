@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "addons/store/kv/form/form.h"
+#include "addons/store/kv/form/list.h"
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/part.h"
@@ -97,6 +98,26 @@ static ht_err take_config(const ht_kv_config *config, ht_kv_config *ret_config)
         err = HT_EINVAL;
     }
     return err;
+}
+
+ht_err hts_kv_check_config(const ht_kv_config *from)
+{
+    struct hts_kv_list list;
+    ht_kv_config config;
+    ht_raft_config raft;
+    char why[400];
+    ht_err err = take_config(from, &config);
+
+    if (err != HT_OK || config.postgres != NULL) {
+        return err;
+    }
+    if (config.members_count > 0 &&
+        hts_kv_list_init(&list, &config, why, sizeof(why)) != HT_OK) {
+        hts_raft_set_error("", why);
+        return HT_ECONFIG;
+    }
+    raft = raft_config(&config);
+    return hts_raft_check_config(&raft);
 }
 
 ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)

@@ -9,6 +9,11 @@
 /* The settings of an ht_kv_config. */
 extern const ht_setting hts_kv_settings[];
 
+/* These check a member's settings as a start does, but open no directory and no
+ * database.  After an error, ht_raft_start_error() has the reason. */
+HT_MUSTUSE ht_err hts_kv_check_config(const ht_kv_config *from);
+HT_MUSTUSE ht_err hts_kv_part_check(ht_node *node, const ht_config_file *file);
+
 /* Whether a member whose log is a table can use it.  Any thread. */
 bool hts_kv_table_is_up(const ht_kv *kv);
 

@@ -98,6 +98,15 @@ static ht_err take_config(ht_raft *raft, const ht_raft_config *config)
     return raft->directory != NULL ? HT_OK : HT_ENOMEM;
 }
 
+ht_err hts_raft_check_config(const ht_raft_config *config)
+{
+    ht_raft raft = {0};
+    ht_err err = take_config(&raft, config);
+
+    free(raft.directory);
+    return err;
+}
+
 static bool table_valid(const ht_raft_machine *table)
 {
     return table != NULL && table->apply != NULL &&

@@ -20,6 +20,8 @@ HT_MUSTUSE ht_err hts_raft_start(ht_node *node,
                                  hts_format_fn check_format,
                                  ht_raft **ret_raft);
 
+/* Checks a configuration as a start does, but opens no directory. */
+HT_MUSTUSE ht_err hts_raft_check_config(const ht_raft_config *config);
 /* Sets what ht_raft_start_error() returns in this thread: "what: text". */
 void hts_raft_set_error(const char *what, const char *text);
 /* Whether a group may have this name. */
