@@ -4,6 +4,20 @@
 groups:
   - name: hardtack
     rules:
+      - alert: HardtackNodeDown
+        expr: up{job="hardtack"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          description: "The node has ended, is cut off, or refuses the token. No other alert of this node can fire."
+      - alert: HardtackNodeNotReady
+        expr: hardtack_node_ready == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: "`hardtack status` there says why."
       - alert: HardtackPeerDown
         expr: hardtack_peer_up == 0
         for: 5m
@@ -24,6 +38,14 @@ groups:
         annotations:
           summary: "the store on {{ $labels.instance }} knows no leader: nothing can be written"
           description: "A majority of its members must run and reach each other: `hardtack raft status`."
+      # Only the leader has this metric.  Without its labels, the alert outlasts an election.
+      - alert: HardtackStoreMemberMissing
+        expr: max without (instance, pod) (hardtack_store_member_up) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "the leader of the store does not hear from {{ $labels.member }}"
+          description: "The next failure may stop the store. Start that member, or replace it."
       - alert: HardtackStoreWithoutDatabase
         expr: hardtack_store_postgres_up == 0
         for: 1m

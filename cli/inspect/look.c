@@ -10,6 +10,7 @@
 #include "addons/view/survey.h"
 #include "base/os/clock.h"
 #include "base/report/setting.h"
+#include "cli/inspect/health.h"
 #include "cli/shell/cli.h"
 #include "cli/shell/out.h"
 #include "cli/shell/pb_json.h"
@@ -23,6 +24,7 @@ static struct look {
     struct cli cli;
     const char *scope;
     uint32_t count;
+    bool check;
 } given = {.count = 1};
 
 static struct link {
@@ -151,7 +153,8 @@ static json_t *status_json(const Hardtack__Admin__StatusReply *s)
 
 static int run_status(void *arg)
 {
-    struct client *client = &((struct cli *)arg)->client;
+    struct look *in = arg;
+    struct client *client = &in->cli.client;
     Hardtack__Admin__StatusRequest request =
         HARDTACK__ADMIN__STATUS_REQUEST__INIT;
     ProtobufCMessage *reply = NULL;
@@ -161,6 +164,9 @@ static int run_status(void *arg)
         code = pb_json_print(status_json((const void *)reply));
     } else if (code == EXIT_OK) {
         print_status((const void *)reply);
+    }
+    if (code == EXIT_OK && in->check) {
+        code = health_check(client, (const void *)reply);
     }
     protobuf_c_message_free_unpacked(reply, NULL);
     return code;
@@ -402,6 +408,13 @@ static const ht_setting ping_options[] = {{.name = "count",
                                            .otherwise = "1",
                                            .help = "How often."},
                                           {.name = NULL}};
+static const ht_setting status_options[] = {
+    {.name = "check",
+     CLI_OPTION(BOOL, look, check),
+     .help =
+         "Exit with status 1 unless the node is ready.  If it uses a store, it "
+         "must also reach a leader now and, as a member, have caught up."},
+    {.name = NULL}};
 static const ht_setting groups_options[] = {{.name = "scope",
                                              CLI_OPTION(TEXT, look, scope),
                                              .value = "SCOPE",
@@ -441,7 +454,8 @@ const struct command look_commands[] = {
     {.name = "status",
      .help = "Show a node and its metrics.  With --json also those that are 0.",
      .run = run_status,
-     AT_A_NODE},
+     AT_A_NODE,
+     .options = status_options},
     {.name = "nodes",
      .help = "List the nodes that a node is connected to, or dials.",
      .run = run_nodes,

@@ -34,6 +34,11 @@ const ht_setting client_node_options[] = {
      .value = "FILE",
      .otherwise = "$HARDTACK_COOKIE_FILE",
      .help = "The cluster's cookie, for HOST:PORT."},
+    {.name = "cluster",
+     OPTION(TEXT, cluster),
+     .value = "NAME",
+     .otherwise = "$HARDTACK_CLUSTER, else hardtack",
+     .help = "The cluster's name, for HOST:PORT."},
     {.name = "node-name",
      OPTION(TEXT, name),
      .value = "NAME@HOST",
@@ -87,18 +92,22 @@ verbose_log(ht_log_level level, const char *id, const char *text, void *arg)
     fprintf(stderr, "%s %s\n", id, text);
 }
 
+/* Returns the option, or else the variable unless that is empty, or NULL. */
+static const char *option_or(const char *option, const char *variable)
+{
+    const char *value = getenv(variable);
+
+    return option == NULL && value != NULL && value[0] != '\0' ? value : option;
+}
+
 /* Find the node to talk to: by option, by environment, or at the usual places.
  */
 static const char *
 find_address(const struct client *client, char *buf, size_t len)
 {
-    const char *env = getenv("HARDTACK_NODE");
-    const char *asked = client->address;
+    const char *asked = option_or(client->address, "HARDTACK_NODE");
     char path[PATH_MAX];
 
-    if (asked == NULL && env != NULL && env[0] != '\0') {
-        asked = env;
-    }
     if (asked != NULL && strncmp(asked, "unix:", 5) != 0) {
         return asked;
     }
@@ -121,7 +130,8 @@ static const char *hint(ht_err err, bool is_unix)
                          "(--node ADDRESS names another)"
                        : "; is the node running, and this its address?";
     case HT_EAUTH:
-        return "; is --cookie-file the cookie of this cluster?";
+        return "; is --cookie-file the cookie of this cluster, and --cluster "
+               "its name?";
     case HT_ETLS:
         return "; do --encryption, the certificates and the cookie agree with "
                "the node's?";
@@ -179,17 +189,14 @@ static int start_node(struct client *client, bool is_unix)
         .threads = 1,
         .log = client->verbose ? verbose_log : client_log_nothing,
         .log_level = HT_LOG_DEBUG,
-        .cookie_file = client->cookie_file,
+        .cookie_file = option_or(client->cookie_file, "HARDTACK_COOKIE_FILE"),
+        .cluster = option_or(client->cluster, "HARDTACK_CLUSTER"),
         .tls_cert_file = client->tls_cert,
         .tls_key_file = client->tls_key,
         .tls_ca_file = client->tls_ca,
     };
-    const char *env = getenv("HARDTACK_COOKIE_FILE");
     ht_err err;
 
-    if (config.cookie_file == NULL && env != NULL && env[0] != '\0') {
-        config.cookie_file = env;
-    }
     if (is_unix) {
         config.cookie_file = NULL; /* a Unix socket needs none */
     } else if (config.cookie_file == NULL) {

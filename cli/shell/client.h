@@ -19,7 +19,7 @@ struct client {
     /* Options. */
     const char *address; /* unix:PATH or HOST:PORT; NULL: see find_address() */
     const char *name;    /* that the node must have; NULL: any */
-    const char *cookie_file;
+    const char *cookie_file, *cluster;
     uint32_t encryption; /* 0: HT_ENCRYPT_TLS if there is a certificate */
     const char *tls_cert, *tls_key, *tls_ca;
     uint32_t timeout_ms;

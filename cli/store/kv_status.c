@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "addons/store/kv/request/client.h"
 #include "cli/shell/out.h"
 #include "cli/shell/pb_json.h"
 #include "cli/shell/table.h"
@@ -98,6 +99,25 @@ static void add_counted(json_t *json, const NodeStatus *node, const char *store)
 
 /* ---- status ------------------------------------------------------------- */
 
+/* Only the leader knows how far the members are.  Returns its status, or NULL
+ * if s is that, or if the leader does not answer. */
+static ProtobufCMessage *ask_leader(struct client *client,
+                                    const Hardtack__Kv__StatusReply *s)
+{
+    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
+    char front[80], reason[CLIENT_REASON_MAX];
+    const struct client_method to = {front, &hardtack__kv__store__descriptor,
+                                     "Status"};
+    ProtobufCMessage *reply = NULL;
+
+    if (strcmp(s->role, "follower") == 0 && s->leader[0] != '\0') {
+        hts_kv_front_name(s->store, front);
+        (void)client_call_of(client, s->leader, &to, &request.base,
+                             client->timeout_ms, &reply, reason);
+    }
+    return reply;
+}
+
 static void print_members(const Hardtack__Kv__StatusReply *s)
 {
     bool leads = strcmp(s->role, "leader") == 0;
@@ -121,7 +141,9 @@ static void print_members(const Hardtack__Kv__StatusReply *s)
     table_fini(&table);
 }
 
+/* The members are listed as `view` shows them. */
 static void print_status(const Hardtack__Kv__StatusReply *s,
+                         const Hardtack__Kv__StatusReply *view,
                          const NodeStatus *node)
 {
     bool has_raft = strcmp(s->role, "postgres") != 0;
@@ -150,18 +172,22 @@ static void print_status(const Hardtack__Kv__StatusReply *s,
         s->watchers);
     if (has_raft) {
         say("\n");
-        print_members(s);
+        print_members(view);
     }
 }
 
 static json_t *status_json(const Hardtack__Kv__StatusReply *s,
+                           const Hardtack__Kv__StatusReply *view,
                            const NodeStatus *node)
 {
     static const char *const leaders[] = {"matched_index", "lag", "connected",
                                           NULL};
     json_t *json = pb_json(&s->base);
+    json_t *seen = pb_json(&view->base);
 
-    if (strcmp(s->role, "leader") != 0) {
+    (void)json_object_set(json, "members", json_object_get(seen, "members"));
+    json_decref(seen);
+    if (strcmp(view->role, "leader") != 0) {
         pb_json_unknown(json_object_get(json, "members"), leaders);
     }
     add_counted(json, node, s->store);
@@ -172,9 +198,9 @@ int kv_status(void *in)
 {
     struct kv *kv = in;
     Hardtack__Empty request = HARDTACK__EMPTY__INIT;
-    const Hardtack__Kv__StatusReply *status;
+    const Hardtack__Kv__StatusReply *status, *view;
     ProtobufCMessage *message = NULL;
-    ProtobufCMessage *node;
+    ProtobufCMessage *node, *leader;
     int code = kv_call_once(kv, "Status", &request.base, 0, &message);
 
     if (code != EXIT_OK) {
@@ -182,11 +208,14 @@ int kv_status(void *in)
     }
     status = (const void *)message;
     node = ask_node(&kv->cli.client, status->member);
+    leader = ask_leader(&kv->cli.client, status);
+    view = leader != NULL ? (const void *)leader : status;
     if (kv->cli.client.json) {
-        code = pb_json_print(status_json(status, (const void *)node));
+        code = pb_json_print(status_json(status, view, (const void *)node));
     } else {
-        print_status(status, (const void *)node);
+        print_status(status, view, (const void *)node);
     }
+    protobuf_c_message_free_unpacked(leader, NULL);
     protobuf_c_message_free_unpacked(node, NULL);
     protobuf_c_message_free_unpacked(message, NULL);
     return code;

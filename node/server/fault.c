@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/data/bytes.h"
+#include "base/report/strict_fault.h"
 #include "base/text/utf8.h"
 #include "node/server/server.h"
 
@@ -30,13 +32,24 @@ static struct hti_fault *fault_new(const char *part, const char *why)
     return fault;
 }
 
+static bool matches(const struct hti_fault *fault, const char *part)
+{
+    bool is_strict = hti_begins(fault->part, HTI_STRICT_FAULT);
+
+    if (part == NULL) {
+        return !is_strict;
+    }
+    return strcmp(fault->part, part) == 0 ||
+           (is_strict && strcmp(part, HTI_STRICT_FAULT) == 0);
+}
+
 /* part NULL: any part. */
 static struct hti_fault *find(const struct hti_server *server, const char *part)
 {
     struct hti_fault *fault;
 
     SLIST_FOREACH (fault, &server->faults, link) {
-        if (part == NULL || strcmp(fault->part, part) == 0) {
+        if (matches(fault, part)) {
             return fault;
         }
     }

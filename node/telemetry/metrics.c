@@ -79,7 +79,7 @@ static void read_process(ht_metric_rows *rows, void *arg)
 /* ---- the node ----------------------------------------------------------- */
 
 struct node_row {
-    uint64_t started_us;
+    uint64_t started_us, ready;
     struct hti_unauthenticated_stats unauthenticated;
 };
 
@@ -87,6 +87,8 @@ static const ht_metric node_table[] = {
     {"hardtack_node_start_time_seconds",
      "When the node started, since 1970: its incarnation.", HT_SECONDS,
      AT(node_row, started_us)},
+    {"hardtack_node_ready", "Whether the node is ready, as /readyz says.",
+     HT_FLAG, AT(node_row, ready)},
     {"hardtack_strangers", "Connections of nodes that have proved nothing yet.",
      HT_GAUGE, AT(node_row, unauthenticated.waiting)},
     {"hardtack_strangers_evicted_total", "Of these, closed to make room.",
@@ -100,7 +102,9 @@ static void read_node(ht_metric_rows *rows, void *arg)
 {
     struct hti_server *server = hti_server_of(arg);
     struct node_row row = {.started_us = server->incarnation};
+    char why[1];
 
+    row.ready = !hti_server_unready(server, why, sizeof(why));
     hti_unauthenticated_stats(&server->unauthenticated, &row.unauthenticated);
     ht_metrics_row(rows, &row, NULL);
 }

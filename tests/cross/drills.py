@@ -3,6 +3,7 @@
 
 The commands come from the pages (ledger/manual.py).  A host, a client of one follower and a gateway call entities
 all the time, and the gateway also writes keys.  At the end, nothing may be lost but what the manual names.
+If promtool is installed, a drill also checks which alerts its fault raises, and that none is left at the end.
 """
 import os
 import shutil
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import table
 from harness import Failed, contains, equal, until
+from harness.alerts import await_alerts, scrape
 from harness.entities import Postgres
 from kv_scenarios import fill_up, small_disk
 from ledger import manual
@@ -24,6 +26,7 @@ from ledger.manual import Procedure
 from table import Cells, Limit
 
 RESTORING, STORE, OPERATIONS = "docs/restoring.md", "docs/store-operations.md", "docs/operations.md"
+NODE_IS_GONE = ("NodeDown", "PeerDown")
 
 
 class Drill(Deployment):
@@ -40,6 +43,10 @@ class Drill(Deployment):
         self.load.more()
         self.keys.more()
 
+    def raises(self, *alerts, before=None):
+        if shutil.which("promtool"):
+            await_alerts(self.scene, [*self.members, *self.hosts, self.fronts[-1]], alerts, before)
+
     def finish(self, loss=None, may_fail=None):
         """Returns the number of answered writes that a restore has undone."""
         self.keep_c_a_follower()
@@ -48,6 +55,7 @@ class Drill(Deployment):
         for member in self.members:
             rows = member.run("raft", "status", "--json").json()["members"]
             equal(sorted(row["node"] for row in rows if row["voter"]), [m.full for m in self.members], f"the voters that {member.name} knows")
+        self.raises()
         return lost
 
     def finish_restore(self, loss, may_fail=None):
@@ -97,6 +105,7 @@ def lost_volume(scene, placement):
     leader = drill.leader()
     lose_volume(leader)
     drill.work()
+    drill.raises(*NODE_IS_GONE, "StoreMemberMissing")
     with Procedure(STORE, "A lost volume") as steps:
         steps.step(leader)
     drill.finish()
@@ -109,6 +118,7 @@ def lost_volume_by_hand(scene, placement):
         drill.a.run("raft", "transfer", drill.a.full)
     lose_volume(drill.a)
     drill.work()
+    drill.raises(*NODE_IS_GONE, "StoreMemberMissing")
     replace_volume_of_a(drill)
     drill.finish()
 
@@ -119,6 +129,7 @@ def lost_volume_and_restart(scene, placement):
     lose_volume(drill.a)
     drill.a.start()
     drill.work()
+    drill.raises("NodeNotReady", "StoreMemberMissing")
     drill.c.restart()
     drill.end_outage()
     drill.work()
@@ -134,6 +145,7 @@ def lost_majority(scene, placement):
     until("c has applied the writes so far", lambda: drill.store.status(3)["applied_index"] >= applied)
     lose_volume(drill.a)
     lose_volume(drill.b)
+    drill.raises(*NODE_IS_GONE, "NodeNotReady", "StoreWithoutLeader")
     with Procedure(STORE, "A lost majority") as steps:
         contains(steps.step(drill.c), "ends in term")
     restore_store(drill, loss)
@@ -288,6 +300,7 @@ def full_disk(scene, placement):
         fillers[:] = [fill_up(member.root + "/var/lib/hardtack") for member in drill.members]
         return "disk_full" in put_large_value(drill).err
     until("a write fails with disk_full", is_refused)
+    drill.raises("StoreDiskFull")
     drill.c.run("kv", "get", drill.keys.written[0][0])
     with Procedure(STORE, "A full disk") as steps:
         contains(steps.step(*drill.members), "filler")
@@ -356,6 +369,7 @@ def release_that_fails(scene, placement):
         for host in drill.hosts:
             host.restart()
     until("writes fail", lambda: any("this release is bad" in call.error for call in drill.load.calls))
+    drill.raises()  # Errors of the application are not Hardtack's to report.
     go_back(drill)
     drill.finish(may_fail="this release is bad|" + CALLER_ENDED)
 
@@ -364,9 +378,11 @@ def release_that_crashes(scene, placement):
     """The new code crashes at its first write, and the node returns to the old code by itself."""
     drill = Drill(scene, placement, probation="10s")  # A write must reach the host within that time.
     ship(drill, "kills")
+    before = scrape(drill.hosts)
     drill.e.run("upgrade", "shop", code=1)
     drill.e.logged("HT-SUBPROCESS-ROLLED-BACK")
     drill.work()
+    drill.raises("SubprocessCrashes", "SubprocessRolledBack", before=before)
     go_back(drill)
     drill.finish(may_fail=CALLER_ENDED)
 

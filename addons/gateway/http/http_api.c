@@ -18,6 +18,7 @@
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/state.h"
 #include "addons/view/metrics.h"
+#include "base/report/strict_fault.h"
 
 #define JSON_TYPE "application/json"
 #define TEXT_TYPE "text/plain; charset=utf-8"
@@ -387,6 +388,21 @@ static void on_health(struct gw_conn *c, char *rest)
     health(c, 200, "ok\n");
 }
 
+/* Any value turns it on, so that a mistyped one does not weaken a probe. */
+static bool is_strict(const struct gw_http *h)
+{
+    const char *list = h->query != NULL ? h->query : "";
+    ht_bytes name;
+
+    while (*list != '\0') {
+        (void)gw_http_item(&list, "&=", &name);
+        if (gw_http_is(name, "strict")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void on_ready(struct gw_conn *c, char *rest)
 {
     char why[1]; /* for the log only, not for whoever asks */
@@ -395,6 +411,10 @@ static void on_ready(struct gw_conn *c, char *rest)
         health(c, 503, "draining\n");
     } else if (ht_node_fault(c->gateway->node, NULL, why, sizeof(why))) {
         health(c, 503, "a part of this node does not work now: see its log\n");
+    } else if (is_strict(c->http) &&
+               ht_node_fault(c->gateway->node, HTI_STRICT_FAULT, why,
+                             sizeof(why))) {
+        health(c, 503, "this node has not caught up with the store yet\n");
     } else {
         on_health(c, rest);
     }

@@ -129,6 +129,20 @@ static void on_older_member(struct hts_kv_pending_call *pending)
                        (pending->slot == NULL || !pending->maybe_done));
 }
 
+/* Returns whether the request may go on with the store that it has met. */
+static bool meet(struct hts_kv_pending_call *pending, const StoreId *met)
+{
+    if (pending->source != HTI_KV_FOR_CATCH_UP) {
+        return hts_kv_front_meet(pending->front, pending->to, met);
+    }
+    if (pending->store.id != 0 || met->id == 0) {
+        return false;
+    }
+    pending->store.id = met->id;
+    pending->store.since = met->since;
+    return true;
+}
+
 static void on_other_store(struct hts_kv_pending_call *pending, ht_bytes answer)
 {
     const ht_bytes packed = {(const uint8_t *)answer.data + 1, answer.len - 1};
@@ -141,7 +155,7 @@ static void on_other_store(struct hts_kv_pending_call *pending, ht_bytes answer)
     } else if (pending->source == HTI_KV_FOR_FRONT) {
         pending->front->leader[0] = '\0';
         hts_kv_front_finish(pending, answer);
-    } else if (known && hts_kv_front_meet(pending->front, pending->to, &met)) {
+    } else if (known && meet(pending, &met)) {
         hts_kv_front_attempt(pending);
     } else {
         pending->other_store = true;
@@ -232,7 +246,8 @@ static ht_err call_member(struct hts_kv_pending_call *pending,
     struct hts_kv_front *front = pending->front;
     ht_bytes message;
 
-    if (pending->source != HTI_KV_FOR_FRONT) {
+    if (pending->source != HTI_KV_FOR_FRONT &&
+        pending->source != HTI_KV_FOR_CATCH_UP) {
         pending->store = front->which;
     }
     pending->store.relays =

@@ -44,6 +44,9 @@ static const ht_metric table[] = {
      HT_COUNTER, AT(forwarded)},
     {"hardtack_store_refused_total", HTI_KV_REFUSED_HELP, HT_COUNTER,
      AT(refused)},
+    {"hardtack_store_in_use",
+     "Whether this node has settings for the store, or has used it.", HT_FLAG,
+     AT(in_use)},
 };
 
 static void read_metrics(ht_metric_rows *rows, void *arg)
@@ -100,8 +103,10 @@ void hts_kv_front_finish(struct hts_kv_pending_call *pending, ht_bytes answer)
         answer_caller(pending, answer);
     } else if (pending->source == HTI_KV_FOR_FRONT) {
         (void)ht_reply_ok(front->self, pending->call, answer.data, answer.len);
-    } else {
+    } else if (pending->source == HTI_KV_FOR_PROBE) {
         hts_kv_ready_probed(front, answer);
+    } else {
+        hts_kv_catch_up_answered(front, answer);
     }
     pending_free(pending);
 }
@@ -212,6 +217,9 @@ static ht_err on_init(ht_actor *self, void *arg)
     if (err == HT_OK && front->own != NULL) {
         err = ht_group_monitor(self, HTI_KV_SCOPE, front->store);
     }
+    if (err == HT_OK) {
+        err = hts_kv_catch_up_start(front);
+    }
     return err == HT_OK ? ht_metrics_add(front->node, table,
                                          sizeof(table) / sizeof(table[0]),
                                          read_metrics, front)
@@ -229,6 +237,8 @@ static void on_timer(struct hts_kv_front *front, void *arg)
         hts_kv_ready_consider(front, false);
     } else if (arg == &front->ready) {
         hts_kv_ready_probe(front);
+    } else if (arg == &front->catch_up) {
+        hts_kv_catch_up_step(front);
     } else {
         struct hts_kv_pending_call *pending = arg;
 
@@ -269,6 +279,7 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
         free(slot);
     }
     hts_kv_ready_set_fault(front, NULL);
+    hts_kv_catch_up_stop(front);
     (void)ht_stop(front->node, front->reach, NULL);
     ht_metrics_remove(front->node, front);
     free(front);
@@ -306,6 +317,7 @@ ht_err hts_kv_front_start(ht_node *node,
     hts_kv_front_name(config->store, name);
     front->node = node;
     front->own = own;
+    front->in_use = own != NULL;
     front->requests_max = config->requests_max;
     front->timeout_ms = config->request_timeout_ms;
     (void)snprintf(front->store, sizeof(front->store), "%s", config->store);

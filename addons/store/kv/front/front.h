@@ -50,6 +50,14 @@ struct hts_kv_readiness {
     bool logged;  /* the log says that the store cannot be reached */
 };
 
+/* catch_up.c */
+struct hts_kv_catch_up {
+    ht_timer_id timer; /* it runs until the node has caught up */
+    bool reading;      /* the read is under way */
+    bool has_read;     /* a leader has answered it, with this revision */
+    uint64_t revision;
+};
+
 struct hts_kv_front {
     ht_node *node;
     ht_actor *self;
@@ -70,6 +78,7 @@ struct hts_kv_front {
     StoreId which;
     uint64_t avoided; /* the other store that was logged last */
     struct hts_kv_readiness ready;
+    struct hts_kv_catch_up catch_up;
     ht_ref reach;    /* the actor of reach.c; none until it is needed */
     char prefix[24]; /* the first part of our slots' names */
     uint32_t requests_max, timeout_ms;
@@ -78,7 +87,8 @@ struct hts_kv_front {
     struct hts_kv_slots slots; /* the free ones */
     uint32_t slots_count;
     _Atomic uint64_t waiting, forwarded,
-        refused; /* waiting: number of pending calls */
+        refused;             /* waiting: number of pending calls */
+    _Atomic uint64_t in_use; /* it has a member, or has met the store */
 };
 
 /* Starts the front of config->store; config has all defaults.  own is NULL on
@@ -105,6 +115,8 @@ enum hts_kv_source {
      * gets the answer as a member would give it. */
     HTI_KV_FOR_FRONT,
     HTI_KV_FOR_PROBE, /* ready.c */
+    /* catch_up.c.  The request does not decide which store the front uses. */
+    HTI_KV_FOR_CATCH_UP,
 };
 
 /* How an attempt addresses the node that it goes to. */
@@ -123,7 +135,7 @@ struct hts_kv_pending_call {
     ht_call call;
     const char *method; /* of the service; NULL for HTI_KV_FOR_FRONT */
     /* The store that the latest attempt has asked for.  It never changes in a
-     * request of another front. */
+     * request of another front, and at most once in one of catch_up.c. */
     StoreId store;
     unsigned relays;          /* how many members may relay it */
     struct hts_kv_slot *slot; /* NULL: no request id of our own */
@@ -212,6 +224,8 @@ void hts_kv_route_keep(const struct hts_kv_pending_call *pending);
 bool hts_kv_front_meet(struct hts_kv_front *front,
                        const char *node,
                        const StoreId *met);
+/* The store that the front has to use; id 0: any. */
+StoreId hts_kv_front_wanted(const struct hts_kv_front *front);
 /* Answers HTI_KV_KNOWN. */
 void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call);
 /* Whether this node is a member of another store than the one that the front
@@ -230,5 +244,19 @@ void hts_kv_ready_consider(struct hts_kv_front *front, bool named);
 /* Handles the timer whose argument is &front->ready. */
 void hts_kv_ready_probe(struct hts_kv_front *front);
 void hts_kv_ready_probed(struct hts_kv_front *front, ht_bytes answer);
+bool hts_kv_ready_has_gateway(const struct hts_kv_front *front);
+/* Sends a read that needs a leader, unless the front is full.  It sets
+ * *under_way, which the receiver of the answer must clear. */
+void hts_kv_ready_read(struct hts_kv_front *front,
+                       enum hts_kv_source source,
+                       bool *under_way);
+
+/* ---- catch_up.c: the strict probe ---------------------------------------- */
+
+HT_MUSTUSE ht_err hts_kv_catch_up_start(struct hts_kv_front *front);
+void hts_kv_catch_up_stop(struct hts_kv_front *front);
+/* Handles the timer whose argument is &front->catch_up. */
+void hts_kv_catch_up_step(struct hts_kv_front *front);
+void hts_kv_catch_up_answered(struct hts_kv_front *front, ht_bytes answer);
 
 #endif /* HTI_KV_FRONT_FRONT_H */

@@ -14,10 +14,9 @@
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
 
-/* The store that the front has to use; id 0: any.  Until a member's state tells
- * more, its group does, because a store has the id of the group that created
- * it. */
-static StoreId wanted(const struct hts_kv_front *front)
+/* Until a member's state tells more, its group does, because a store has the id
+ * of the group that created it. */
+StoreId hts_kv_front_wanted(const struct hts_kv_front *front)
 {
     StoreId store = front->which;
 
@@ -33,7 +32,7 @@ void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call)
 {
     ht_args reply = HT_REPLY_INIT;
 
-    ht_args_u64(&reply, wanted(front).id);
+    ht_args_u64(&reply, hts_kv_front_wanted(front).id);
     (void)ht_args_reply(front->self, call, &reply);
 }
 
@@ -80,6 +79,7 @@ follow(struct hts_kv_front *front, const char *node, const StoreId *met)
     }
     front->which.id = met->id;
     front->which.since = met->since;
+    front->in_use = true;
     if (front->own != NULL) {
         front->own->known = met->id;
     }
@@ -103,7 +103,7 @@ avoid(struct hts_kv_front *front, const char *node, const StoreId *met)
                     "store=%s node=%s id=%016" PRIx64 " ours=%016" PRIx64
                     " text=\"two stores have this name; this node goes on with "
                     "the one that %s\"",
-                    front->store, node, met->id, wanted(front).id,
+                    front->store, node, met->id, hts_kv_front_wanted(front).id,
                     front->which.id != 0 ? "it met first"
                                          : "it is a member of");
     }
@@ -122,7 +122,7 @@ bool hts_kv_front_meet(struct hts_kv_front *front,
                        const char *node,
                        const StoreId *met)
 {
-    const StoreId store = wanted(front);
+    const StoreId store = hts_kv_front_wanted(front);
     bool ours =
         is_ours(&store, met) && (store.id != 0 || may_introduce(front, node));
 

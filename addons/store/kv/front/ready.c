@@ -27,6 +27,11 @@ void hts_kv_ready_set_fault(struct hts_kv_front *front, const char *why)
     ht_node_set_fault(front->node, name, why);
 }
 
+bool hts_kv_ready_has_gateway(const struct hts_kv_front *front)
+{
+    return !ht_ref_is_none(ht_whereis(front->node, GATEWAY));
+}
+
 void hts_kv_ready_consider(struct hts_kv_front *front, bool named)
 {
     ht_timer_id timer;
@@ -35,8 +40,8 @@ void hts_kv_ready_consider(struct hts_kv_front *front, bool named)
         hts_kv_ready_set_fault(front, "this node is a member of another store");
     }
     if (hts_kv_own_counts(front->own) || front->ready.needed ||
-        (!named && (front->which.id == 0 ||
-                    ht_ref_is_none(ht_whereis(front->node, GATEWAY))))) {
+        (!named &&
+         (front->which.id == 0 || !hts_kv_ready_has_gateway(front)))) {
         return;
     }
     /* Without memory, the next visit tries again. */
@@ -48,25 +53,28 @@ void hts_kv_ready_consider(struct hts_kv_front *front, bool named)
     }
 }
 
-void hts_kv_ready_probe(struct hts_kv_front *front)
+void hts_kv_ready_read(struct hts_kv_front *front,
+                       enum hts_kv_source source,
+                       bool *under_way)
 {
     GetRequest get = HARDTACK__KV__GET_REQUEST__INIT;
     Ask ask = HARDTACK__KVLOG__ASK__INIT;
     struct hts_kv_pending_call *pending;
     uint8_t *at;
 
-    if (front->ready.probing || front->waiting >= front->requests_max) {
+    if (*under_way || front->waiting >= front->requests_max) {
         return;
     }
     pending = hts_kv_front_begin(front, (ht_call){0});
     if (pending == NULL) {
         return;
     }
-    front->ready.probing = true;
+    *under_way = true;
     get.key = (char *)(uintptr_t)PROBE_KEY;
     ask.what_case = HARDTACK__KVLOG__ASK__WHAT_GET;
     ask.get = &get;
-    pending->source = HTI_KV_FOR_PROBE;
+    pending->source = source;
+    pending->store = hts_kv_front_wanted(front);
     pending->method = "Get";
     pending->again = true;
     pending->wanted_ms = UINT64_MAX;
@@ -78,6 +86,11 @@ void hts_kv_ready_probe(struct hts_kv_front *front)
         (void)hardtack__kvlog__ask__pack(&ask, at);
         hts_kv_front_send(pending);
     }
+}
+
+void hts_kv_ready_probe(struct hts_kv_front *front)
+{
+    hts_kv_ready_read(front, HTI_KV_FOR_PROBE, &front->ready.probing);
 }
 
 /* A store that is overloaded has been found all the same. */

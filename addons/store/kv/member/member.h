@@ -52,6 +52,7 @@ struct hts_kv_own {
     /* The identity of the member's store (ask.proto); 0: its state does not
      * tell yet.  A copy of that store with a smaller `since` is outdated. */
     _Atomic uint64_t id, since;
+    _Atomic uint64_t revision; /* of the member's state */
     _Atomic bool has_leader;
     _Atomic bool alone; /* the group has no other member */
     /* The front sets this if the node is still a member of another store, so

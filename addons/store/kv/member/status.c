@@ -142,6 +142,7 @@ static void publish_own(struct hts_kv_member *member)
         /* The state of another group is a backup, whose revisions will jump. */
         member->own.since = kv->group == group ? kv->since : kv->revision + 1;
         member->own.id = kv->store;
+        member->own.revision = kv->revision;
     }
 }
 
@@ -286,13 +287,19 @@ static void read_commits(ht_metric_rows *rows, void *arg)
 
 /* ---- metrics of all members, as the leader sees them --------------------- */
 
-static const ht_metric lag_table[] = {
-    {"hardtack_store_member_lag_entries",
-     "Entries behind the leader, as that says.", HT_GAUGE,
-     offsetof(Hardtack__Kv__MemberStatus, lag), NULL},
+struct member_row {
+    uint64_t up, lag;
 };
 
-static void read_lags(ht_metric_rows *rows, void *arg)
+static const ht_metric member_table[] = {
+    {"hardtack_store_member_up", "Whether the leader hears from that member.",
+     HT_FLAG, offsetof(struct member_row, up), NULL},
+    {"hardtack_store_member_lag_entries",
+     "Entries behind the leader, as that says.", HT_GAUGE,
+     offsetof(struct member_row, lag), NULL},
+};
+
+static void read_members(ht_metric_rows *rows, void *arg)
 {
     const struct hts_kv_member *member = arg;
     const char *label = hts_kv_store_label(member->store);
@@ -305,7 +312,7 @@ static void read_lags(ht_metric_rows *rows, void *arg)
 
         show_member(&raft, &raft.members[i], &status);
         ht_metrics_row(
-            rows, &status,
+            rows, &(struct member_row){status.connected != 0, status.lag},
             (const char *[]){"store", label, "member", status.name, NULL});
     }
 }
@@ -327,6 +334,8 @@ ht_err hts_kv_member_show_metrics(struct hts_kv_member *member,
     if (err == HT_OK) {
         err = ht_metrics_add(node, commit_table, 1, read_commits, member);
     }
-    return err == HT_OK ? ht_metrics_add(node, lag_table, 1, read_lags, member)
-                        : err;
+    return err == HT_OK
+               ? ht_metrics_add(node, member_table, LENGTH(member_table),
+                                read_members, member)
+               : err;
 }

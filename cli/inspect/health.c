@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/inspect/health.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "addons/store/kv/request/client.h"
+#include "base/os/clock.h"
+#include "cli/shell/cli.h"
+
+#define AGAIN_MS 50
+
+typedef Hardtack__Admin__StatusReply Status;
+
+/* Whether the node has this metric, with a value below `least`. */
+static bool is_below(const Status *status,
+                     const char *name,
+                     const char *labels,
+                     double least)
+{
+    for (size_t i = 0; i < status->n_metrics; i++) {
+        if (strcmp(status->metrics[i]->name, name) == 0 &&
+            strcmp(status->metrics[i]->labels, labels) == 0) {
+            return status->metrics[i]->value < least;
+        }
+    }
+    return false;
+}
+
+/* A follower learns of a write a moment after the leader, so this waits. */
+static int
+await_member(struct client *client, const char *labels, uint64_t revision)
+{
+    const struct timespec again = {0, AGAIN_MS * 1000000L};
+    Hardtack__Admin__StatusRequest request =
+        HARDTACK__ADMIN__STATUS_REQUEST__INIT;
+    uint64_t end_ms = hti_monotonic_ms() + client->timeout_ms;
+
+    do {
+        ProtobufCMessage *reply = NULL;
+        int code = client_admin(client, "Status", &request.base, 0, &reply);
+        const Status *status = (const void *)reply;
+        bool is_behind =
+            code == EXIT_OK &&
+            (is_below(status, "hardtack_store_has_leader", labels, 1) ||
+             is_below(status, "hardtack_store_revision", labels,
+                      (double)revision));
+
+        protobuf_c_message_free_unpacked(reply, NULL);
+        if (!is_behind) {
+            return code;
+        }
+        (void)nanosleep(&again, NULL);
+    } while (hti_monotonic_ms() < end_ms);
+    return cli_fail("%s has not caught up with the store", client->peer);
+}
+
+static int check_store(struct client *client, const char *labels)
+{
+    GetRequest request = HARDTACK__KV__GET_REQUEST__INIT;
+    char store[65] = HTI_KV_STORE, front[80], reason[CLIENT_REASON_MAX];
+    const struct client_method get = {front, &hardtack__kv__store__descriptor,
+                                      "Get"};
+    ProtobufCMessage *reply = NULL;
+    uint64_t revision;
+    ht_err err;
+
+    (void)sscanf(labels, "store=\"%64[^\"]", store);
+    hts_kv_front_name(store, front);
+    request.key = (char *)"hardtack/ready"; /* it need not exist */
+    err = client_call(client, &get, &request.base, client->timeout_ms, &reply,
+                      reason);
+    if (err != HT_OK) {
+        return cli_fail("%s reaches no leader of the store: %s", client->peer,
+                        reason[0] != '\0' ? reason : ht_strerror(err));
+    }
+    revision = ((const Hardtack__Kv__GetReply *)reply)->revision;
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return await_member(client, labels, revision);
+}
+
+/* Every node has the first metric for each of its stores, even in a cluster
+ * without one.  A node of an older release lacks the second, and is taken to
+ * use its stores. */
+static bool is_store_in_use(const Status *status,
+                            const Hardtack__Admin__Metric *metric)
+{
+    return strcmp(metric->name, "hardtack_store_requests_waiting") == 0 &&
+           !is_below(status, "hardtack_store_in_use", metric->labels, 1);
+}
+
+int health_check(struct client *client, const Status *status)
+{
+    int code =
+        status->unready[0] == '\0'
+            ? EXIT_OK
+            : cli_fail("%s is not ready: %s", client->peer, status->unready);
+
+    for (size_t i = 0; code == EXIT_OK && i < status->n_metrics; i++) {
+        if (is_store_in_use(status, status->metrics[i])) {
+            code = check_store(client, status->metrics[i]->labels);
+        }
+    }
+    return code;
+}
