@@ -533,8 +533,12 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
     if (!asked &&
         (child->restart == HT_PERMANENT ||
          (child->restart == HT_TRANSIENT && is_abnormal(why->kind)))) {
-        log_child(sup, HT_LOG_WARN, "HT-SUPERVISOR-RESTART", child,
-                  ht_exit_name(why->kind), why->text);
+        /* A member of the store ends itself in order to begin anew. */
+        bool is_planned = child->actor.system && why->kind == HT_EXIT_NORMAL;
+
+        log_child(sup, is_planned ? HT_LOG_INFO : HT_LOG_WARN,
+                  "HT-SUPERVISOR-RESTART", child, ht_exit_name(why->kind),
+                  why->text);
         if (!is_lost && !end_allowed(sup, end_of(sup, child, why))) {
             log_child(sup, HT_LOG_ERROR, "HT-SUPERVISOR-GIVE-UP", child,
                       "reason", "too many restarts");

@@ -24,6 +24,9 @@
  * node. */
 #define READY_MS      5000
 #define READY_POLL_MS 10
+/* A node that is still not ready so long after READY_MS logs an error.  Until
+ * then it may just wait for the other members of a new store. */
+#define PATIENCE_MS 55000
 /* The room for what the parts add to the line for ready_fd. */
 #define READY_TEXT_BYTES 200
 /* Whoever asks /readyz does so at least this often. */
@@ -175,17 +178,20 @@ ht_err ht_program_reload(ht_program *program)
 }
 
 /* A node that has waited for READY_MS counts as ready, unless one of its parts
- * has failed.  The reason is logged once. */
+ * has failed.  The reason is logged once at each level. */
 static bool has_no_fault(struct hti_program *program)
 {
     char why[300];
     bool failed =
         hti_server_fault(hti_server_of(program->node), NULL, why, sizeof(why));
+    ht_log_level level =
+        ht_now_ms(program->node) > program->ready_by_ms + PATIENCE_MS
+            ? HT_LOG_ERROR
+            : HT_LOG_INFO;
 
-    if (failed && !program->fault_logged) {
-        hti_program_log(program, HT_LOG_ERROR, "HT-NODE-UNREADY", "text=\"%s\"",
-                        why);
-        program->fault_logged = true;
+    if (failed && program->fault_logged != level) {
+        hti_program_log(program, level, "HT-NODE-UNREADY", "text=\"%s\"", why);
+        program->fault_logged = level;
     }
     return !failed;
 }

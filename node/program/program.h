@@ -37,8 +37,9 @@ struct hti_program {
     /* It leaves the admin socket, the port file, ready_fd and the service
      * manager to its parent. */
     bool is_subprocess;
-    bool announced;    /* it has reported that it is ready */
-    bool fault_logged; /* it has logged why it is not ready */
+    bool announced; /* it has reported that it is ready */
+    /* the level at which it has logged why it is not ready, or 0 */
+    ht_log_level fault_logged;
 };
 
 /* Implements ht_run().  last, which may be NULL, is called when the node has

@@ -21,6 +21,9 @@
 /* A text is logged when it has been true for this long, because most last only
  * for a moment of a normal start. */
 #define LOG_AFTER_MS 1000u
+/* Waiting is no cause for a warning within this time after the start, because
+ * the members of a new store do not start at the same moment. */
+#define PATIENCE_MS 60000u
 /* A node that has just started waits this long for its first dials, because
  * those peers may know a store. */
 #define DIALS_MS    5000u
@@ -41,6 +44,7 @@ struct hts_kv_form {
     ht_call creation;        /* an open call of `raft create`; id 0: none */
     struct hts_kv_plan told; /* only its standing and its text count */
     uint64_t log_ms;         /* when to log that text; 0: it has been logged */
+    uint64_t patient_ms;     /* until then, waiting is normal */
     bool has_logged; /* the log's last word is that something is wrong */
 };
 
@@ -129,13 +133,15 @@ static void log_standing(struct hts_kv_form *form)
 {
     const char *store = form->member->store, *text = form->told.text;
     enum hts_kv_standing standing = form->told.standing;
+    bool is_early =
+        standing == HTI_KV_WAITING && ht_now_ms(form->node) < form->patient_ms;
 
     if (standing >= HTI_KV_REFUSED) {
         ht_node_log(form->node, HT_LOG_ERROR, "HT-KV-OLD-DIRECTORY",
                     "store=%s text=\"%s\"", store, text);
     } else if (standing == HTI_KV_WAITING) {
-        ht_node_log(form->node, HT_LOG_WARN, "HT-KV-WAITING",
-                    "store=%s text=\"%s\"", store, text);
+        ht_node_log(form->node, is_early ? HT_LOG_INFO : HT_LOG_WARN,
+                    "HT-KV-WAITING", "store=%s text=\"%s\"", store, text);
     } else if (standing == HTI_KV_WARNED) {
         ht_node_log(form->node, HT_LOG_WARN, "HT-KV-MEMBERS",
                     "store=%s text=\"%s\"", store, text);
@@ -144,7 +150,7 @@ static void log_standing(struct hts_kv_form *form)
                     store);
     }
     form->has_logged = standing != HTI_KV_READY;
-    form->log_ms = 0;
+    form->log_ms = is_early ? form->patient_ms : 0;
 }
 
 static void take_standing(struct hts_kv_form *form,
@@ -390,6 +396,7 @@ ht_err hts_kv_form_new(struct hts_kv_member *member,
     }
     form->member = member;
     form->node = node;
+    form->patient_ms = ht_now_ms(node) + PATIENCE_MS;
     form->survey.store = member->store;
     form->survey.on_done = on_surveyed;
     form->machine = hts_kv_machine;
