@@ -11,7 +11,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 40s  # This is more than `drain`.
   healthcheck:
-    test: [CMD, hardtack, kv, ls, health/]  # This read succeeds while the store works.
+    test: [CMD, hardtack, status, --check]
     interval: 5s
     start_period: 5m
   cap_drop: [ALL]
@@ -84,6 +84,7 @@ configs:
       # A browser is not on the container's own machine, so the dashboard needs a token.
       [gateway]
       port = 8080
+      resume_bytes_total = 32MiB
       dashboard = token
       token_key_file = /etc/hardtack/secrets/token.key
 

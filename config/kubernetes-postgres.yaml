@@ -17,6 +17,18 @@ spec:
     - name: hardtack
       port: 4697
 ---
+# Clients use this Service, which leads only to pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: hardtack-gateway
+spec:
+  selector:
+    app: hardtack
+  ports:
+    - name: http
+      port: 8080
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -35,9 +47,14 @@ data:
     [peer all]
     address = hardtack:4697
 
-    # For the probes below.
+    # The container's arguments below set `names` and `token_key_file`.
     [gateway]
     port = 8080
+    resume_bytes_total = 32MiB
+
+    [clients prometheus]
+    claim = role=metrics
+    targets = hardtack.metrics
 
     [kv]
     postgres = main
@@ -50,7 +67,7 @@ data:
 
     # Your code, so that its crash does not end the pod; see docs/bugs.md.  At
     # the container's limit, Kubernetes may kill all its processes.  So the limit
-    # must hold the node and twice this memory, for an upgrade.
+    # below holds twice this memory, for an upgrade.
     #[subprocess shop]
     #plugin = /usr/lib/shop/shop.so
     #memory = 128MiB
@@ -61,6 +78,7 @@ metadata:
   name: hardtack
 spec:
   replicas: 3  # Any number from 1 to 50 will do.
+  minReadySeconds: 35  # A cached DNS answer may lack a new pod for 30 s.
   strategy:
     rollingUpdate:
       maxSurge: 1
@@ -75,6 +93,15 @@ spec:
     spec:
       terminationGracePeriodSeconds: 40  # more than `drain`
       automountServiceAccountToken: false
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app: hardtack
       # This and the container's context meet the Pod Security level "restricted".
       securityContext:
         runAsNonRoot: true
@@ -85,13 +112,24 @@ spec:
           type: RuntimeDefault
       containers:
         - name: hardtack
-          image: hardtack
+          image: hardtack:0.5.0
+          # Add the host names of your Ingress to `names`.  The key for tokens is optional.
+          command: [sh, -ec]
+          args:
+            - |
+              service=hardtack-gateway.$NAMESPACE
+              names=$service,$service.svc,$service.svc.cluster.local
+              key=/etc/hardtack-token/token.key
+              if test -e $key; then set -- --token-key-file $key; fi
+              exec hardtack start --config /etc/hardtack/hardtack.conf --socket /run/hardtack/hardtack.sock --gateway-names "$names" "$@"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          # A node fits its threads to a CPU limit.
+          # A node fits its threads to a CPU limit.  The memory holds 64 MiB for the store with
+          # its history and snapshot, 256 for the subprocess, 32 for the gateway's sessions,
+          # and 160 for the rest of the node.
           resources:
             requests:
               cpu: 500m
@@ -105,6 +143,10 @@ spec:
                 secretKeyRef:
                   name: hardtack
                   key: cookie
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
           envFrom:
             - secretRef:
                 name: hardtack-postgres
@@ -113,7 +155,7 @@ spec:
             - containerPort: 8080
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: /readyz?strict
               port: 8080
           livenessProbe:
             httpGet:
@@ -124,6 +166,10 @@ spec:
               mountPath: /etc/hardtack
             - name: run
               mountPath: /run/hardtack
+            - name: token
+              mountPath: /etc/hardtack-token
+            - name: tmp
+              mountPath: /tmp
       volumes:
         - name: config
           configMap:
@@ -131,6 +177,14 @@ spec:
         - name: run
           emptyDir:
             medium: Memory
+            sizeLimit: 1Mi
+        - name: token
+          secret:
+            secretName: hardtack-token
+            optional: true
+            defaultMode: 0440
+        - name: tmp
+          emptyDir: {}
 ---
 # Maintenance stops one pod at a time, so that the others can take over its entities.
 apiVersion: policy/v1
@@ -139,6 +193,8 @@ metadata:
   name: hardtack
 spec:
   maxUnavailable: 1
+  # Without the database no pod is ready, and none could be evicted otherwise.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app: hardtack

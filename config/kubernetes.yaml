@@ -16,6 +16,18 @@ spec:
     - name: hardtack
       port: 4697
 ---
+# Clients use this Service, which leads only to pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: hardtack-gateway
+spec:
+  selector:
+    app: hardtack
+  ports:
+    - name: http
+      port: 8080
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -34,19 +46,25 @@ data:
     [peer all]
     address = hardtack:4697
 
-    # For the probes below.
+    # The container's arguments below set `names` and `token_key_file`.
     [gateway]
     port = 8080
+    resume_bytes_total = 32MiB
+
+    [clients prometheus]
+    claim = role=metrics
+    targets = hardtack.metrics
 
     # These pods create the store, and replace a member that has lost its volume.
     # Further replicas use the store, and keep no copy of it.
     [kv]
     directory = /var/lib/hardtack/kv
     members = node@hardtack-0, node@hardtack-1, node@hardtack-2
+    bytes = 256MiB
 
     # Your code, so that its crash does not end the pod; see docs/bugs.md.  At
     # the container's limit, Kubernetes may kill all its processes.  So the limit
-    # must hold the node and twice this memory, for an upgrade.
+    # below holds twice this memory, for an upgrade.
     #[subprocess shop]
     #plugin = /usr/lib/shop/shop.so
     #memory = 128MiB
@@ -58,6 +76,7 @@ metadata:
 spec:
   serviceName: hardtack
   replicas: 3
+  minReadySeconds: 35  # A cached DNS answer may lack a new pod for 30 s.
   podManagementPolicy: Parallel  # No pod of a new store is ready before all three run.
   selector:
     matchLabels:
@@ -69,6 +88,15 @@ spec:
     spec:
       terminationGracePeriodSeconds: 40  # more than `drain`
       automountServiceAccountToken: false
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app: hardtack
       # This and the container's context meet the Pod Security level "restricted".
       securityContext:
         runAsNonRoot: true
@@ -80,26 +108,41 @@ spec:
           type: RuntimeDefault
       containers:
         - name: hardtack
-          image: hardtack
+          image: hardtack:0.5.0
+          # Add the host names of your Ingress to `names`.  The key for tokens is optional.
+          command: [sh, -ec]
+          args:
+            - |
+              service=hardtack-gateway.$NAMESPACE
+              names=$service,$service.svc,$service.svc.cluster.local
+              key=/etc/hardtack-token/token.key
+              if test -e $key; then set -- --token-key-file $key; fi
+              exec hardtack start --config /etc/hardtack/hardtack.conf --socket /run/hardtack/hardtack.sock --gateway-names "$names" "$@"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          # A node fits its threads to a CPU limit, and its store to the memory limit.
+          # A node fits its threads to a CPU limit.  The memory holds 272 MiB for the store
+          # with its reserve, 288 for its log, history and snapshots, 256 for the subprocess,
+          # 32 for the gateway's sessions, and 176 for the rest of the node.
           resources:
             requests:
               cpu: 500m
-              memory: 512Mi
+              memory: 1Gi
             limits:
               cpu: "2"
-              memory: 512Mi
+              memory: 1Gi
           env:
             - name: HARDTACK_COOKIE
               valueFrom:
                 secretKeyRef:
                   name: hardtack
                   key: cookie
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
           ports:
             - containerPort: 4697
             - containerPort: 8080
@@ -112,8 +155,11 @@ spec:
             failureThreshold: 300
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: /readyz?strict
               port: 8080
+            # Evictions ignore minReadySeconds, and so do many releases of Kubernetes in a
+            # rollout of a Parallel StatefulSet.  Both wait for this delay.
+            initialDelaySeconds: 35
           livenessProbe:
             httpGet:
               path: /healthz
@@ -123,6 +169,10 @@ spec:
               mountPath: /etc/hardtack
             - name: run
               mountPath: /run/hardtack
+            - name: token
+              mountPath: /etc/hardtack-token
+            - name: tmp
+              mountPath: /tmp
             - name: data
               mountPath: /var/lib/hardtack
       volumes:
@@ -132,6 +182,14 @@ spec:
         - name: run
           emptyDir:
             medium: Memory
+            sizeLimit: 1Mi
+        - name: token
+          secret:
+            secretName: hardtack-token
+            optional: true
+            defaultMode: 0440
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

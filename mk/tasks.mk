@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Demonstrations, benchmarks, packages, and the upkeep of the sources.
 
-.PHONY: setup demo demo-kv chat auction jobs elixir erlang docs site debian13 arm64 newest bench format lint deb image compile_commands.json
+.PHONY: setup demo demo-kv chat auction jobs elixir erlang docs site debian13 arm64 newest bench format lint deb image manifests compile_commands.json
 
 FILES = $(shell git ls-files '*.[ch]' '*.cc' '*.hpp')
 
@@ -89,5 +89,8 @@ DRY_RUN = $(MAKE) --no-print-directory -n -B TUNE= CFLAGS= WERROR= ROOT=-I.
 deb: $(RAFT_LIB) ## releasing: Debian packages, into build/deb
 	$(Q)scripts/deb
 
-image: ## releasing: what the Dockerfile says, without an engine; try the packages and the image (needs root and debootstrap)
+image: ## releasing: build the Dockerfile with buildah; try the packages and the images (needs root, buildah and debootstrap)
 	$(Q)scripts/test-image
+
+manifests: ## releasing: check the manifests with a real API server of Kubernetes, and with Compose (needs root and micromamba)
+	$(Q)scripts/test-manifests

@@ -36,6 +36,7 @@ class Engine:
     def __init__(self, scene, service):
         self.scene, self.service, self.network = scene, service, Bridge(scene)
         self.numbers, self.running = itertools.count(1), {}
+        self.is_cached = False  # If it is true, the name server keeps its answer.
         self.server = name_server(scene, self.network.address(254), "--addn-hosts=" + scene.write("answers", "", 0o644))
         # A SIGHUP would end the name server before it is ready.
         until("the name server answers", lambda: answers_dns(self.network.address(254)))
@@ -47,9 +48,9 @@ class Engine:
         path.chmod(mode)
         return path
 
-    def start(self, host, mounts, env=None):
+    def start(self, host, mounts, env=None, command=START):
         container = self.running[host] = Container(self, host, mounts, env or {})
-        container.process = self.scene.spawn(*container.prefix, *START, log=container.log_path, env=container.env, cwd="/")
+        container.process = self.scene.spawn(*container.prefix, *command, log=container.log_path, env=container.env, cwd="/")
         self.scene.nodes.append(container)
         self.publish()
         return container
@@ -63,6 +64,8 @@ class Engine:
 
     def publish(self):
         """The name server may still be reading the file after the last signal."""
+        if self.is_cached:
+            return
         text = "".join(f"{each.ip} {self.service}.{DOMAIN}\n" for each in self.running.values())
         os.rename(self.scene.write("answers.new", text, 0o644), self.scene.path("answers"))
         self.server.send_signal(signal.SIGHUP)

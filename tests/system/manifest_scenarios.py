@@ -1,16 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """The manifests of config/, with their own configurations, variables, volumes and probes, as processes in namespaces."""
+import json
 import os
 import re
 import shlex
 import shutil
 import signal
+import subprocess
+from pathlib import Path
 
-from containers import Container, Engine
+from containers import DOMAIN, Container, Engine
 from harness import ROOT, Skipped, contains, equal, scenario, until
 from harness.entities import Postgres
 
 MANUAL = (ROOT / "docs/containers.md").read_text()
+WRITE, BACK_UP, RESTORE, BACK_UP_DIRECTORY = map(shlex.split, re.findall(r"kubectl exec hardtack-0 -- (hardtack .*)", MANUAL))
+DNS_CACHE_S = 30
 
 
 def documents(name):
@@ -43,14 +48,16 @@ class Kubernetes(Engine):
     """Does for a manifest what a kubelet does."""
 
     def __init__(self, scene, manifest):
-        service, self.settings, workload, budget = documents(manifest)
+        service, self.gateway, self.settings, workload, budget = documents(manifest)
         super().__init__(scene, service["metadata"]["name"])
         self.spec = workload["spec"]
         self.pod = self.spec["template"]["spec"]
         self.container, = self.pod["containers"]
         self.secrets, self.more_mounts = {"hardtack": {"cookie": scene.run("cookie").out.strip()}}, {}
         equal((service["spec"]["clusterIP"], service["spec"]["publishNotReadyAddresses"]), ("None", True))
-        for selector in service["spec"]["selector"], self.spec["selector"]["matchLabels"], budget["spec"]["selector"]["matchLabels"]:
+        equal(self.container["image"], "hardtack:" + re.search(r"^VERSION := (.*)", (ROOT / "Makefile").read_text(), re.MULTILINE)[1])
+        for selector in (service["spec"]["selector"], self.gateway["spec"]["selector"], self.spec["selector"]["matchLabels"],
+                         budget["spec"]["selector"]["matchLabels"]):
             equal(selector, self.spec["template"]["metadata"]["labels"])
 
     def volumes(self, host):
@@ -62,16 +69,23 @@ class Kubernetes(Engine):
             path = volumes[volume["name"]] = self.volume(f"{volume['name']}-{host}", 0, 0o2755 if is_config else 0o3777)
             for name, text in self.settings["data"].items() if is_config else ():
                 (path / name).write_text(text)
+            if secret := volume.get("secret"):
+                for name, text in self.secrets.get(secret["secretName"], {}).items():
+                    os.chown(self.scene.write(path / name, text, secret["defaultMode"]), 0, self.pod["securityContext"]["fsGroup"])
         return volumes
 
+    def value(self, source):
+        if ref := source.get("secretKeyRef"):
+            return self.secrets[ref["name"]][ref["key"]]
+        return {"metadata.namespace": "default"}[source["fieldRef"]["fieldPath"]]
+
     def create(self, host):
-        refs = {variable["name"]: variable["valueFrom"]["secretKeyRef"] for variable in self.container["env"]}
-        env = {name: self.secrets[ref["name"]][ref["key"]] for name, ref in refs.items()}
+        env = {variable["name"]: self.value(variable["valueFrom"]) for variable in self.container["env"]}
         for source in self.container.get("envFrom", []):
             env |= self.secrets[source["secretRef"]["name"]]
         volumes = self.volumes(host)
         mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in self.container["volumeMounts"]}
-        return self.start(host, mounts | self.more_mounts, env)
+        return self.start(host, mounts | self.more_mounts, env, self.container["command"] + self.container["args"])
 
     def probe(self, pod, kind):
         get = self.container[kind + "Probe"]["httpGet"]
@@ -80,15 +94,32 @@ class Kubernetes(Engine):
     def await_ready(self):
         until("all pods are ready", lambda: all(self.probe(pod, "readiness") == 200 for pod in self.running.values()), pause=0.1)
 
-    def change_cookie(self, replace):
-        """replace() gives the pod of that host name a successor, as a rolling restart does."""
+    def await_available(self, pod):
+        """Waits for what a rollout waits for.  A delay of the manifest takes no time here, but may outlast the DNS cache."""
+        delay = self.container["readinessProbe"].get("initialDelaySeconds", 0)
+        if self.spec.get("podManagementPolicy") != "Parallel":
+            delay += self.spec["minReadySeconds"]
+        if delay > DNS_CACHE_S:
+            self.is_cached = False
+            self.publish()
+        until(f"{pod.name} is ready", lambda: self.probe(pod, "readiness") == 200, pause=0.1)
+
+    def roll(self):
+        """A StatefulSet stops a pod before it starts the successor, and a Deployment afterwards."""
+        for host in sorted(self.running, reverse=True):
+            self.is_cached = True
+            if "serviceName" in self.spec:
+                self.stop(host)
+                self.await_available(self.create(host))
+            else:
+                self.await_available(self.create("hardtack-" + os.urandom(4).hex()))
+                self.stop(host)
+
+    def change_cookie(self):
         old, new = self.secrets["hardtack"]["cookie"], self.scene.run("cookie").out.strip()
         for cookies in [old, new], [new, old], [new]:
             self.secrets["hardtack"]["cookie"] = "\n".join(cookies)
-            for host in sorted(self.running, reverse=True):
-                replace(host)
-                self.await_ready()
-                self.await_mesh()
+            self.roll()
         only_the_new_cookie_works(self, old, new)
 
 
@@ -103,6 +134,7 @@ def kubernetes(scene):
         cluster.create(f"hardtack-{index}")
     cluster.await_ready()
     put(first, "Ahoy")
+    equal(re.findall(r"level=(?:warn|error) event=(\S+)", scene.logs()), ["HT-KV-CREATED"], "the warnings of a first start")
 
     # The pod that has created the store loses its volume, and a fourth pod joins.
     first.kill()
@@ -115,31 +147,69 @@ def kubernetes(scene):
     until("a pod that stops is not ready", lambda: cluster.probe(fourth, "readiness") == 503)
     equal(cluster.running.pop("hardtack-3").wait(cluster.pod["terminationGracePeriodSeconds"]), 0)
     cluster.running["hardtack-1"].logged(f'event=HT-NODE-LEFT name="{fourth.full}"')
-
-    def replace(host):
-        cluster.stop(host)
-        cluster.create(host)
-    cluster.change_cookie(replace)
+    cluster.change_cookie()
     all_read(cluster, "Ahoy")
 
 
-@scenario
-def kubernetes_restore(scene):
-    cluster, hosts = Kubernetes(scene, "kubernetes.yaml"), [f"hardtack-{index}" for index in range(3)]
-    write, back_up, restore = map(shlex.split, re.findall(r"kubectl exec hardtack-0 -- (hardtack .*)", MANUAL))
-    first, *_ = map(cluster.create, hosts)
-    cluster.await_ready()
-    first.execute(*write)
-    first.execute(*back_up)
-    put(first, "later")
-    first.execute(*restore)
-    cluster.stop(*hosts)
+def start_restored(cluster, hosts):
     files = cluster.settings["data"]
     files["hardtack.conf"] = re.sub("directory = .*", re.search("`(directory = .*?)`", MANUAL)[1], files["hardtack.conf"])
     for host in hosts:
         cluster.create(host)
     cluster.await_ready()
     all_read(cluster, "Ahoy")
+
+
+@scenario
+def kubernetes_restore(scene):
+    cluster, hosts = Kubernetes(scene, "kubernetes.yaml"), [f"hardtack-{index}" for index in range(3)]
+    first, *_ = map(cluster.create, hosts)
+    cluster.await_ready()
+    first.execute(*WRITE)
+    first.execute(*BACK_UP)
+    put(first, "later")
+    first.execute(*RESTORE)
+    cluster.stop(*hosts)
+    start_restored(cluster, hosts)
+
+
+@scenario
+def kubernetes_lost_majority(scene):
+    cluster, hosts = Kubernetes(scene, "kubernetes.yaml"), [f"hardtack-{index}" for index in range(3)]
+    first, *_ = map(cluster.create, hosts)
+    cluster.await_ready()
+    first.execute(*WRITE)
+    first.execute("hardtack", "status", "--check", "-t", "50s")
+    for host in hosts:
+        cluster.running.pop(host).kill()
+    for host in hosts[1:]:
+        shutil.rmtree(cluster.volumes(host)["data"])
+
+    patch, = json.loads(re.search(r"--patch '(.*?)'", MANUAL, re.DOTALL)[1])["spec"]["template"]["spec"]["containers"]
+    applied, cluster.container = cluster.container, cluster.container | patch
+    idle = cluster.create(hosts[0])
+    until("the pod runs", lambda: Path(f"/proc/{idle.process.pid}/comm").read_text() == "sleep\n")
+    idle.execute(*BACK_UP_DIRECTORY)
+    idle.execute(*RESTORE)
+    cluster.running.pop(hosts[0]).kill()
+    scene.nodes.remove(idle)
+    cluster.container = applied
+    start_restored(cluster, hosts)
+
+
+@scenario
+def kubernetes_clients_and_prometheus(scene):
+    cluster = Kubernetes(scene, "kubernetes.yaml")
+    for command in re.findall(r"^hardtack token .*", MANUAL, re.MULTILINE):
+        subprocess.run(["sh", "-ec", scene.program + command.removeprefix("hardtack")], cwd=scene.dir, check=True)
+    cluster.secrets["hardtack-token"] = {"token.key": Path(scene.path("token.key")).read_text()}
+    pod, service, port = cluster.create("hardtack-0"), cluster.gateway["metadata"]["name"], cluster.gateway["spec"]["ports"][0]["port"]
+    until("the pod is alive", lambda: cluster.probe(pod, "liveness") == 200)
+    for host, status in (service, 200), (service + ".default", 200), (f"{service}.{DOMAIN}", 200), ("other.example", 421):
+        equal(pod.request(port, "/openapi.json", None, {"Host": f"{host}:{port}"})[0], status, host)
+    equal(pod.request(port, "/metrics")[0], 403)
+    token = Path(scene.path("metrics.token")).read_text().strip()
+    contains(pod.request(port, "/metrics", None, {"Authorization": "Bearer " + token})[1], "hardtack_node_ready 0")
 
 
 @scenario
@@ -155,17 +225,12 @@ def kubernetes_on_postgres(scene):
             cluster.create("hardtack-" + os.urandom(4).hex())
         cluster.await_ready()
 
-    def replace(host):
-        scale(len(cluster.running) + 1)
-        cluster.await_mesh()
-        cluster.stop(host)
-
     scale(cluster.spec["replicas"])
     put(next(iter(cluster.running.values())), "Ahoy")
     for count in 5, 0, 1:
         scale(count)
         all_read(cluster, "Ahoy")
-    cluster.change_cookie(replace)
+    cluster.change_cookie()
     all_read(cluster, "Ahoy")
     last, = cluster.running.values()
     until("the pods that are gone are forgotten", lambda: all(row["hidden"] for row in last.run("nodes", "--json").json()), pause=0.5)
