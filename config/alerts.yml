@@ -40,7 +40,7 @@ groups:
           description: "A majority of its members must run and reach each other: `hardtack raft status`."
       # Only the leader has this metric.  Without its labels, the alert outlasts an election.
       - alert: HardtackStoreMemberMissing
-        expr: max without (instance, pod) (hardtack_store_member_up) == 0
+        expr: min without (instance, pod) (hardtack_store_member_up) == 0
         for: 5m
         labels: {severity: critical}
         annotations:
