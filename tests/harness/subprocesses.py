@@ -28,11 +28,12 @@ def built(scene: Scene, name: str) -> str:
     return path
 
 
-def released_program() -> str:
-    """Returns the program `hardtack` of release 0.3.0."""
-    found = [built.parent / "build/debug/bin/hardtack" for built in ROOT.glob("build/releases/f02cd00b*/built")]
+def released_program(release: str = "0.3.0") -> str:
+    """Returns the program `hardtack` of that release."""
+    commit = {"0.3.0": "f02cd00b", "0.4.0": "ce817272"}[release]
+    found = [built.parent / "build/debug/bin/hardtack" for built in ROOT.glob(f"build/releases/{commit}*/built")]
     if not found:
-        raise Skipped("release 0.3.0 is not built; `make compat` builds it")
+        raise Skipped(f"release {release} is not built; `make compat` builds it")
     return str(found[0])
 
 

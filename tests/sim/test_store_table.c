@@ -13,9 +13,9 @@
 #define SEEDS   4
 #define HOUR_MS 3600000
 
-static void run(void (*test)(ht_sim *sim))
+static void run_seeds(void (*test)(ht_sim *sim), unsigned seeds)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
         ht_sim *sim = sim_table_new((ht_sim_config){
             .seed = seed, .nodes = CLIENT + 1, .members = CLIENT});
 
@@ -24,6 +24,18 @@ static void run(void (*test)(ht_sim *sim))
         test(sim);
         sim_table_free(sim);
     }
+}
+
+static void run(void (*test)(ht_sim *sim))
+{
+    run_seeds(test, SEEDS);
+}
+
+static void restart(ht_sim *sim, unsigned node)
+{
+    ht_sim_kill(sim, node);
+    HT_SIM_OK(sim, ht_sim_start(sim, node));
+    ht_sim_run(sim, 3000);
 }
 
 static bool is_ready(ht_sim *sim, unsigned node)
@@ -276,6 +288,112 @@ static void a_node_on_a_copy_yields(ht_sim *sim)
 TEST(test_a_copy_of_the_store)
 {
     run(a_node_on_a_copy_yields);
+}
+
+/* Node 2 joins with a database that is older than that of the others, or with a
+ * copy whose log is longer. */
+static void a_newcomer_yields(ht_sim *sim)
+{
+    ht_sim_run(sim, 1000);
+    HT_SIM_OK(sim, ht_sim_start(sim, 2));
+    for (unsigned i = 0; i < 200; i++) {
+        ht_sim_run(sim, 50);
+        HT_SIM_CHECK(sim, is_ready(sim, 0) && is_ready(sim, 1));
+    }
+    HT_SIM_CHECK(sim, !is_ready(sim, 2));
+    /* The right nodes keep their precedence when they are newer than it. */
+    restart(sim, 0);
+    restart(sim, 1);
+    HT_SIM_CHECK(sim,
+                 is_ready(sim, 0) && is_ready(sim, 1) && !is_ready(sim, 2));
+    ht_sim_stop(sim, 0);
+    ht_sim_stop(sim, 1);
+    (void)store_put(sim, 2, "key", "its own");
+    restart(sim, 0);
+    HT_SIM_CHECK(sim, is_ready(sim, 0) && !is_ready(sim, 2));
+}
+
+static void stop_all(ht_sim *sim)
+{
+    for (unsigned node = 0; node <= CLIENT; node++) {
+        ht_sim_kill(sim, node);
+    }
+}
+
+/* Only node 2 stays on the first database, to which it adds some entries. */
+static void part_ways(ht_sim *sim, unsigned entries)
+{
+    stop_all(sim);
+    restart(sim, 2);
+    for (unsigned i = 0; i < entries; i++) {
+        (void)store_put(sim, 2, "key", "longer");
+    }
+    ht_sim_kill(sim, 2);
+    sim_table_misdirect(0);
+    sim_table_misdirect(1);
+}
+
+static void the_older_store_comes_late(ht_sim *sim)
+{
+    part_ways(sim, 0);
+    restart(sim, 0);
+    restart(sim, 1);
+    a_newcomer_yields(sim);
+}
+
+TEST(test_a_newcomer_with_an_older_store)
+{
+    run(the_older_store_comes_late);
+}
+
+/* In the longer of these logs, the snapshot is beyond the end of the other. */
+static void the_longer_copy_comes_late(ht_sim *sim)
+{
+    static unsigned runs;
+
+    sim_table_back_up();
+    part_ways(sim, runs++ % 2 == 0 ? 5 : 200);
+    restart(sim, 0);
+    restart(sim, 1);
+    a_newcomer_yields(sim);
+}
+
+TEST(test_a_newcomer_with_a_longer_copy)
+{
+    run(the_longer_copy_comes_late);
+}
+
+/* The nodes start at about the same time, and their links may be cut at first.
+ * In the end exactly one database is served, by all nodes that have it. */
+static void one_side_serves(ht_sim *sim)
+{
+    bool serves;
+
+    if (ht_sim_random(sim, 2) == 0) {
+        sim_table_back_up();
+    }
+    part_ways(sim, 0);
+    ht_sim_partition(sim, 0, 2, ht_sim_random(sim, 2) == 0);
+    ht_sim_partition(sim, 1, 2, ht_sim_random(sim, 2) == 0);
+    for (unsigned i = 0, first = ht_sim_random(sim, 3); i < 3; i++) {
+        HT_SIM_OK(sim, ht_sim_start(sim, (first + i) % 3));
+        ht_sim_run(sim, ht_sim_random(sim, 2) * ht_sim_random(sim, 60));
+    }
+    ht_sim_run(sim, 2000);
+    ht_sim_heal(sim);
+    ht_sim_run(sim, 20000);
+    serves = is_ready(sim, 2);
+    for (unsigned i = 0; i < 60; i++) {
+        HT_SIM_CHECK(sim, is_ready(sim, 0) != serves &&
+                              is_ready(sim, 1) != serves &&
+                              is_ready(sim, 2) == serves);
+        ht_sim_run(sim, 100);
+    }
+}
+
+TEST(test_one_side_serves)
+{
+    run_seeds(one_side_serves, 24);
 }
 
 /* Node 2 yields to the older store of the other nodes until its rules restrict

@@ -277,6 +277,21 @@ static bool read_row(ht_reader *rows, struct row *ret_row)
     return rows->err == HT_OK;
 }
 
+static void set_anchor(struct hts_table_log *log, uint64_t n, uint64_t id)
+{
+    log->numbers.applied = n;
+    log->applied_id = log->ids[n % HTI_KV_TABLE_IDS] = id;
+}
+
+uint64_t hts_table_log_id(const struct hts_table_log *log, uint64_t n)
+{
+    uint64_t last = log->numbers.applied;
+
+    return n >= log->loaded && n <= last && last - n < HTI_KV_TABLE_IDS
+               ? log->ids[n % HTI_KV_TABLE_IDS]
+               : 0;
+}
+
 static ht_err load(struct hts_table_log *log, const struct row *row)
 {
     struct hts_kv_member *member = log->member;
@@ -294,8 +309,8 @@ static ht_err load(struct hts_table_log *log, const struct row *row)
         err = hts_table_found(member->kv, row->numbers[1], 0);
     }
     if (err == HT_OK) {
-        log->numbers.applied = log->numbers.saved = log->head = row->numbers[0];
-        log->applied_id = row->numbers[1];
+        log->numbers.saved = log->head = log->loaded = row->numbers[0];
+        set_anchor(log, row->numbers[0], row->numbers[1]);
         log->created_ms = row->numbers[2];
         log->unsaved_bytes = 0;
         log->phase = HTI_KV_TABLE_OPENING;
@@ -359,8 +374,7 @@ static ht_err apply(struct hts_table_log *log, const struct row *row)
     if (entry == NULL) {
         return HT_EPROTO;
     }
-    log->numbers.applied = at.n;
-    log->applied_id = at.id;
+    set_anchor(log, at.n, at.id);
     log->unsaved_bytes += at.packed.len;
     err = hts_table_entry_begin(kv, &at, entry->lost);
     if (kv->revision != before) {

@@ -18,6 +18,8 @@ enum hts_table_phase {
     HTI_KV_TABLE_SERVING,
 };
 
+#define HTI_KV_TABLE_IDS 8192u
+
 STAILQ_HEAD(hts_table_waits, hts_table_wait);
 
 /* Any thread may read these. */
@@ -59,6 +61,9 @@ struct hts_table_log {
     struct hts_table_waits reads, reads_asked, reads_behind;
     size_t waits_count, waits_bytes;
 
+    /* The ids of the latest entries, from the one that was loaded on. */
+    uint64_t loaded, ids[HTI_KV_TABLE_IDS];
+
     struct hts_table_numbers numbers;
     char why[256]; /* the last failure; "" while it is up */
 };
@@ -76,6 +81,9 @@ void hts_table_pack_state(struct hts_kv *kv, struct hti_bytes *out);
 void hts_table_log_init(struct hts_table_log *log,
                         struct hts_kv_member *member,
                         const ht_kv_config *config);
+
+/* Returns the id of the entry n, or 0 if it is too old or not applied yet. */
+uint64_t hts_table_log_id(const struct hts_table_log *log, uint64_t n);
 
 /* Returns when hts_table_log_next() must be called, or UINT64_MAX while a call
  * is under way.  Any call into the member or the log may change it. */

@@ -9,63 +9,199 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "addons/store/kv/request/client.h"
 #include "proto/pb.h"
 
 #define ROUND_MS 5000u
-#define SOON_MS  300u /* while there is a rival */
+#define SOON_MS  300u /* while there is a rival, or may soon be one */
 #define REPLY_MS 1000u
 /* A member that has not heard from its database for so long may have entries
  * that the database has lost. */
 #define FRESH_MS 1000u
 
-struct question {
-    struct hts_table_rivals *rivals;
-    struct hts_table_claim claim;
+/* Clocks are read in steps, and not at the moment of each message. */
+#define SLACK_MS 10u
+
+/* ---- answers ------------------------------------------------------------- */
+
+static struct hts_table_claim own_claim(const struct hts_table_rivals *rivals)
+{
+    const struct hts_table_log *log = rivals->log;
+    struct hts_table_claim claim = {
+        .id = log->member->own.id,
+        .created_ms = log->created_ms,
+        .since = log->serves ? log->member->kv->since : 0,
+        .applied = log->serves ? log->numbers.applied : 0,
+        .is_full = true,
+        .applied_id = log->applied_id,
+        .running_ms = log->now_ms - rivals->started_ms,
+        .serving_ms =
+            rivals->served_ms != 0 ? log->now_ms - rivals->served_ms : 0,
+        .yielded_to = rivals->yielded_to};
+
+    memcpy(claim.rival, rivals->rival.node, sizeof(claim.rival));
+    return claim;
+}
+
+static void reply_with(const struct hts_table_rivals *rivals,
+                       const struct hts_table_claim *claim,
+                       ht_call call)
+{
+    ht_args reply = HT_ARGS_INIT;
+
+    hts_table_claim_put(claim, &reply);
+    (void)ht_reply_ok(rivals->log->member->self, call, reply.data, reply.len);
+    ht_args_fini(&reply);
+}
+
+struct late_answer {
+    const struct hts_table_rivals *rivals;
+    ht_call call;
 };
 
-static struct hts_table_claim own_claim(const struct hts_table_log *log)
+/* After a failed read, the claim says that the database cannot be used. */
+static void on_read(void *arg, ht_err err)
 {
-    return (struct hts_table_claim){.id = log->member->own.id,
-                                    .created_ms = log->created_ms,
-                                    .since = log->member->kv->since,
-                                    .applied = log->numbers.applied};
+    struct late_answer *late = arg;
+    const struct hts_table_claim claim = own_claim(late->rivals);
+
+    (void)err;
+    reply_with(late->rivals, &claim, late->call);
+    free(late);
+}
+
+static bool answer_after_read(const struct hts_table_rivals *rivals,
+                              ht_call call)
+{
+    struct late_answer *late = malloc(sizeof(*late));
+
+    if (late == NULL) {
+        return false;
+    }
+    *late = (struct late_answer){rivals, call};
+    if (hts_table_log_ops.read(rivals->log, on_read, late) != HT_OK) {
+        free(late);
+        return false;
+    }
+    return true;
 }
 
 void hts_table_rivals_answer(const struct hts_table_rivals *rivals,
+                             ht_bytes args,
                              ht_call call)
 {
     const struct hts_table_log *log = rivals->log;
-    const struct hts_table_claim claim = own_claim(log);
-    bool up = log->serves;
-    ht_args reply = HT_ARGS_INIT;
+    struct hts_table_claim claim = own_claim(rivals);
+    ht_reader reader = ht_reader_block(args.data, args.len);
+    uint64_t oldest = ht_read_u64(&reader);
 
-    if (up && log->now_ms - log->heard_ms >= FRESH_MS) {
-        (void)ht_reply_error(log->member->self, call, HT_EOVERLOAD, NULL);
-        return;
+    /* A member of release 0.4.0 would yield even to one that is yielding. */
+    if (args.len == 0 && log->member->withdrawn) {
+        claim.id = 0;
     }
-    ht_args_u64(&reply, claim.id);
-    ht_args_u64(&reply, claim.created_ms);
-    ht_args_u64(&reply, up ? claim.since : 0);
-    ht_args_u64(&reply, up ? claim.applied : 0);
-    (void)ht_reply_ok(log->member->self, call, reply.data, reply.len);
-    ht_args_fini(&reply);
+    if (!log->serves ||
+        (claim.applied >= oldest && log->now_ms - log->heard_ms < FRESH_MS)) {
+        reply_with(rivals, &claim, call);
+    } else if (claim.applied >= oldest || !answer_after_read(rivals, call)) {
+        (void)ht_reply_error(log->member->self, call, HT_EOVERLOAD, NULL);
+    }
 }
 
 /* ---- the end of a round -------------------------------------------------- */
 
-static bool precedes(const struct hts_table_claim *a,
-                     const struct hts_table_claim *b)
+/* Whether that claim is of another store, or of another copy of ours.  Our log
+ * was read after its answer, and its log after our question if that mattered.
+ * So a member of our database has an entry from `oldest` to our last one. */
+static bool is_foreign(const struct hts_table_rivals *rivals,
+                       const struct hts_table_claim *claim)
 {
-    if (a->id == 0 || b->id == 0) {
-        return a->id != 0;
+    const struct hts_table_log *log = rivals->log;
+    uint64_t id = hts_table_log_id(log, claim->applied);
+
+    if (claim->id != log->member->own.id) {
+        return claim->id != 0;
     }
-    if (a->id != b->id) {
-        return a->created_ms != b->created_ms ? a->created_ms < b->created_ms
-                                              : a->id < b->id;
+    return claim->applied != 0 && (claim->since != log->member->kv->since ||
+                                   claim->applied < rivals->oldest ||
+                                   claim->applied > log->numbers.applied ||
+                                   (id != 0 && id != claim->applied_id));
+}
+
+/* Our times and the length of our log count as they were before we asked.  So
+ * in a close case both members may yield, but they do not both go on.  The next
+ * round then finds both yielding, and lets one of them serve. */
+static bool must_yield(const struct hts_table_rivals *rivals,
+                       const struct hts_table_claim *claim)
+{
+    struct hts_table_claim own = own_claim(rivals);
+
+    if (!claim->is_full) {
+        return hts_table_claim_precedes(claim, &own);
     }
-    return a->since != b->since ? a->since > b->since : a->applied > b->applied;
+    own.applied = rivals->own.applied;
+    own.applied_id = rivals->own.applied_id;
+    own.running_ms =
+        rivals->own.running_ms - MIN(rivals->own.running_ms, SLACK_MS);
+    own.serving_ms =
+        rivals->own.serving_ms - MIN(rivals->own.serving_ms, SLACK_MS);
+    return is_foreign(rivals, claim) &&
+           hts_table_claim_yields(&own, ht_node_name(rivals->log->member->node),
+                                  claim);
+}
+
+/* The last rival still counts while it cannot say what it has, because it is
+ * silent or has lost its database.  If it has gone, any silent member may have
+ * its store. */
+static bool is_rival_unknown(const struct hts_table_rivals *rivals)
+{
+    const struct hts_table_question *rival = &rivals->rival;
+    bool any_silent = false;
+
+    for (size_t i = 0; i < rivals->count; i++) {
+        const struct hts_table_question *at = &rivals->questions[i];
+
+        if (strcmp(at->node, rival->node) == 0) {
+            return at->silent ||
+                   (at->claim.id == rivals->log->member->own.id &&
+                    at->claim.id == rival->claim.id &&
+                    at->claim.created_ms != 0 && at->claim.applied == 0);
+        }
+        any_silent |= at->silent;
+    }
+    return any_silent;
+}
+
+static const struct hts_table_question *
+find_rival(const struct hts_table_rivals *rivals)
+{
+    const struct hts_table_claim *last = &rivals->rival.claim;
+    const struct hts_kv *kv = rivals->log->member->kv;
+    bool is_outdated = last->id == kv->store && last->since < kv->since;
+
+    for (size_t i = 0; i < rivals->count; i++) {
+        if (must_yield(rivals, &rivals->questions[i].claim)) {
+            return &rivals->questions[i];
+        }
+    }
+    return last->id != 0 && !is_outdated && is_rival_unknown(rivals)
+               ? &rivals->rival
+               : NULL;
+}
+
+/* Whether a member is still starting, or has yet to yield to ours. */
+static bool is_unsettled(const struct hts_table_rivals *rivals)
+{
+    bool is = false;
+
+    for (size_t i = 0; i < rivals->count; i++) {
+        const struct hts_table_claim *claim = &rivals->questions[i].claim;
+
+        is |= claim->is_full && claim->rival[0] == '\0' &&
+              (claim->serving_ms == 0 ||
+               (claim->applied != 0 && is_foreign(rivals, claim)));
+    }
+    return is;
 }
 
 static void set_fault(const struct hts_kv_member *member, const char *why)
@@ -82,58 +218,68 @@ void hts_table_rivals_fini(const struct hts_table_rivals *rivals)
 }
 
 static void withdraw(struct hts_kv_member *member,
-                     const struct hts_table_claim *rival)
+                     const struct hts_table_question *rival)
 {
-    const char *why =
-        rival->id == member->kv->store
-            ? "a connected node has a newer copy of this store in another place"
-            : "a connected node has an older store of this name in another "
-              "place";
+    const char *why = rival->claim.id == member->kv->store
+                          ? "a connected node has a copy of this store in "
+                            "another place, which has precedence"
+                          : "a connected node has a store of this name in "
+                            "another place, which has precedence";
 
     set_fault(member, why);
     hts_kv_end_watches(member, why);
     ht_node_log(member->node, HT_LOG_ERROR, "HT-KV-RIVAL",
                 "store=%s node=%s id=%016" PRIx64 " ours=%016" PRIx64
                 " text=\"%s, so this node serves nothing\"",
-                member->store, rival->node, rival->id, member->kv->store, why);
+                member->store, rival->node, rival->claim.id, member->kv->store,
+                why);
+}
+
+static void take_rival(struct hts_table_rivals *rivals,
+                       const struct hts_table_question *rival)
+{
+    struct hts_kv_member *member = rivals->log->member;
+
+    if (rival != NULL && !member->withdrawn) {
+        withdraw(member, rival);
+    } else if (rival == NULL && member->withdrawn) {
+        set_fault(member, NULL);
+        ht_node_log(member->node, HT_LOG_INFO, "HT-KV-NO-RIVAL", "store=%s",
+                    member->store);
+    }
+    member->withdrawn = rival != NULL;
+    rivals->unrivalled = rival == NULL;
+    if (rival != NULL) {
+        rivals->rival = *rival;
+        rivals->yielded_to = rival->claim.id;
+    } else {
+        rivals->rival = (struct hts_table_question){0};
+    }
 }
 
 static void judge(void *arg, ht_err err)
 {
     struct hts_table_rivals *rivals = arg;
-    struct hts_kv_member *member = rivals->log->member;
-    const struct hts_table_claim own = own_claim(rivals->log);
-    bool beaten = precedes(&rivals->best, &own);
+    const struct hts_kv_member *member = rivals->log->member;
 
     rivals->waiting = 0;
-    if (err != HT_OK || beaten) {
-        rivals->due_ms = ht_now_ms(member->node) + SOON_MS;
+    if (err == HT_OK) {
+        take_rival(rivals, find_rival(rivals));
     }
-    if (err != HT_OK) {
-        return;
+    if (err != HT_OK || member->withdrawn || is_unsettled(rivals)) {
+        rivals->due_ms = MIN(rivals->due_ms, ht_now_ms(member->node) + SOON_MS);
     }
-    if (beaten && !member->withdrawn) {
-        withdraw(member, &rivals->best);
-    } else if (!beaten && member->withdrawn) {
-        set_fault(member, NULL);
-        ht_node_log(member->node, HT_LOG_INFO, "HT-KV-NO-RIVAL", "store=%s",
-                    member->store);
-    }
-    member->withdrawn = beaten;
-    rivals->unrivalled = !beaten;
-    rivals->rival = beaten ? rivals->best : (struct hts_table_claim){0};
 }
 
 /* A member of our database may merely have polled after us.  A read that begins
  * now sees all that it has seen. */
 static void count_reply(struct hts_table_rivals *rivals)
 {
-    const struct hts_table_claim own = own_claim(rivals->log);
     ht_err err;
 
     if (rivals->waiting > 1) {
         rivals->waiting--;
-    } else if (!precedes(&rivals->best, &own)) {
+    } else if (rivals->count == 0) {
         judge(rivals, HT_OK);
     } else if ((err = hts_table_log_ops.read(rivals->log, judge, rivals)) !=
                HT_OK) {
@@ -143,55 +289,31 @@ static void count_reply(struct hts_table_rivals *rivals)
 
 /* ---- questions ----------------------------------------------------------- */
 
-static void ask(struct hts_table_rivals *rivals,
-                const char *node,
+static void ask(struct hts_table_question *question,
                 const char *method,
                 ht_bytes args,
                 ht_reply_fn on_reply)
 {
-    const struct hts_kv_member *member = rivals->log->member;
-    struct question *question = calloc(1, sizeof(*question));
+    const struct hts_kv_member *member = question->rivals->log->member;
     char name[80];
-    ht_call_id id;
 
     hts_table_member_name(member->store, name);
-    if (question == NULL || !ht_peer_is_trusted(member->node, node, name) ||
-        ht_call_name_async(member->self, node, name, method, args.data,
-                           args.len, REPLY_MS, on_reply, question,
-                           &id) != HT_OK) {
-        free(question);
-        return;
-    }
-    question->rivals = rivals;
-    (void)snprintf(question->claim.node, sizeof(question->claim.node), "%s",
-                   node);
-    (void)ht_call_set_drop(member->self, id, free);
-    rivals->waiting++;
+    question->rivals->waiting +=
+        ht_peer_is_trusted(member->node, question->node, name) &&
+        ht_call_name_async(member->self, question->node, name, method,
+                           args.data, args.len, REPLY_MS, on_reply, question,
+                           NULL) == HT_OK;
 }
 
-/* A silent or slow member may have the rival's store, so that claim still
- * counts.  It also counts while the rival has lost its database, and therefore
- * claims no entries. */
-static void take(const struct question *question, ht_err err)
+static void take(struct hts_table_question *question, ht_err err)
 {
-    struct hts_table_rivals *rivals = question->rivals;
-    const struct hts_table_claim *claim = &question->claim;
-    bool rival_is_down = strcmp(claim->node, rivals->rival.node) == 0 &&
-                         claim->id == rivals->rival.id &&
-                         claim->created_ms != 0 && claim->applied == 0;
-
-    if (err == HT_ETIMEDOUT || err == HT_EOVERLOAD || rival_is_down) {
-        claim = &rivals->rival;
-    }
-    if (precedes(claim, &rivals->best)) {
-        rivals->best = *claim;
-    }
-    count_reply(rivals);
+    question->silent = err == HT_ETIMEDOUT || err == HT_EOVERLOAD;
+    count_reply(question->rivals);
 }
 
 static void on_raft_store(ht_actor *self, const ht_reply *reply, void *arg)
 {
-    struct question *question = arg;
+    struct hts_table_question *question = arg;
     const uint8_t *bytes = reply->data;
     StoreId store;
 
@@ -210,42 +332,61 @@ static void on_claim(ht_actor *self, const ht_reply *reply, void *arg)
     /* An empty Store and the Ask `meet`, which Raft members of all releases
      * answer (ask.proto). */
     static const uint8_t meet[] = {0, HTI_PB_KEY(8, HTI_PB_LEN), 0};
-    struct question *question = arg;
-    struct hts_table_claim *claim = &question->claim;
+    struct hts_table_question *question = arg;
 
     (void)self;
     if (reply->err == HT_OK) {
-        ht_reader reader = ht_reader_block(reply->data, reply->len);
-
-        claim->id = ht_read_u64(&reader);
-        claim->created_ms = ht_read_u64(&reader);
-        claim->since = ht_read_u64(&reader);
-        claim->applied = ht_read_u64(&reader);
-        claim->id = reader.err == HT_OK ? claim->id : 0;
+        question->claim =
+            hts_table_claim_read((ht_bytes){reply->data, reply->len});
     } else if (reply->err == HT_ENOVARIANT) {
-        ask(question->rivals, claim->node, HTI_KV_ASK,
-            (ht_bytes){meet, sizeof(meet)}, on_raft_store);
+        ask(question, HTI_KV_ASK, (ht_bytes){meet, sizeof(meet)},
+            on_raft_store);
     }
     take(question, reply->err);
 }
 
-void hts_table_rivals_update(struct hts_table_rivals *rivals)
+static void ask_members(struct hts_table_rivals *rivals)
 {
     const struct hts_kv_member *member = rivals->log->member;
     ht_ref refs[HTI_KV_MEMBERS_MAX];
-    size_t count;
+    size_t count = ht_group_members(member->node, HTI_KV_SCOPE, member->store,
+                                    refs, HTI_KV_MEMBERS_MAX);
+    ht_args args = HT_ARGS_INIT;
 
-    if (rivals->waiting > 0 || rivals->log->now_ms < rivals->due_ms) {
+    ht_args_u64(&args, rivals->oldest);
+    for (size_t i = 0; i < count && i < HTI_KV_MEMBERS_MAX; i++) {
+        const char *node = ht_ref_node_name(member->node, refs[i]);
+        struct hts_table_question *question = &rivals->questions[rivals->count];
+
+        if (strcmp(node, ht_node_name(member->node)) != 0) {
+            *question = (struct hts_table_question){.rivals = rivals};
+            (void)snprintf(question->node, sizeof(question->node), "%s", node);
+            rivals->count++;
+            ask(question, HTI_KV_CLAIM, (ht_bytes){args.data, args.len},
+                on_claim);
+        }
+    }
+    ht_args_fini(&args);
+}
+
+void hts_table_rivals_update(struct hts_table_rivals *rivals)
+{
+    const struct hts_table_log *log = rivals->log;
+
+    if (rivals->served_ms == 0) {
+        rivals->served_ms = log->now_ms;
+    }
+    if (rivals->waiting > 0 || log->now_ms < rivals->due_ms) {
         return;
     }
-    rivals->due_ms = rivals->log->now_ms + ROUND_MS;
-    rivals->best.id = 0;
+    rivals->due_ms = log->now_ms + ROUND_MS;
+    rivals->own = own_claim(rivals);
+    /* Half of the ids that the log remembers may be replaced during a round. */
+    rivals->oldest =
+        log->numbers.applied -
+        MIN(log->numbers.applied - log->loaded, HTI_KV_TABLE_IDS / 2);
+    rivals->count = 0;
     rivals->waiting = 1;
-    count = ht_group_members(member->node, HTI_KV_SCOPE, member->store, refs,
-                             HTI_KV_MEMBERS_MAX);
-    for (size_t i = 0; i < count && i < HTI_KV_MEMBERS_MAX; i++) {
-        ask(rivals, ht_ref_node_name(member->node, refs[i]), HTI_KV_CLAIM,
-            (ht_bytes){0}, on_claim);
-    }
+    ask_members(rivals);
     count_reply(rivals);
 }

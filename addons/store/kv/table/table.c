@@ -192,7 +192,7 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
                              "this store is kept in PostgreSQL, and has no "
                              "Raft group; see `hardtack kv status`");
     } else if (strcmp(ht_msg_variant(msg), HTI_KV_CLAIM) == 0) {
-        hts_table_rivals_answer(&table->rivals, call);
+        hts_table_rivals_answer(&table->rivals, ht_msg_args(msg), call);
     } else {
         err = hts_kv_machine.on_message(table->log.member, self, msg, call);
     }
@@ -276,6 +276,7 @@ ht_err hts_table_start(struct hts_table *table,
     member->own.on_table = true;
     hts_table_log_init(&table->log, member, config);
     table->rivals.log = &table->log;
+    table->rivals.started_ms = ht_now_ms(node);
     err = ht_spawn(node, &spec, &table->ref);
     (void)snprintf(name, sizeof(name), HTI_KV_ON_TABLE "%s", member->store);
     return err == HT_OK ? ht_register(node, name, table->ref) : err;
