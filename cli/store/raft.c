@@ -381,7 +381,8 @@ static const struct command commands[] = {
      .help = "Create an empty store, although a connected node still knows a "
              "store of that name.  Run it on the first node of the setting "
              "members, in sorted order, while all members wait with empty "
-             "directories.",
+             "directories.  If a new store has formed and then stopped for "
+             "such a node, run it on any member to keep that store.",
      .run = run_create,
      OF_A_GROUP(CHANGE_MS)},
     {.name = "verify",

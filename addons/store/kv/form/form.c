@@ -11,6 +11,7 @@
 
 #include "addons/store/kv/form/list.h"
 #include "addons/store/kv/form/survey.h"
+#include "addons/store/kv/form/trial.h"
 #include "addons/store/raft/tools.h"
 #include "hardtack/raft.pb-c.h"
 
@@ -35,6 +36,7 @@ struct hts_kv_form {
     struct hts_kv_member *member;
     ht_node *node;
     struct hts_kv_list list;
+    struct hts_kv_trial trial;
     uint64_t run;
     uint64_t digest; /* of the round before */
     size_t rounds;
@@ -85,6 +87,7 @@ static const Report *describe(struct hts_kv_form *form, struct own_report *own)
     report->leads = own->status.role == HT_RAFT_LEADER;
     report->last_term = log.last_term;
     report->last_index = own->status.last_index;
+    hts_kv_trial_describe(&form->trial, ht_now_ms(form->node), report);
     report->seats = own->pointers;
     for (uint32_t i = 0; i < own->status.members_count; i++) {
         hardtack__kvlog__seat__init(&own->seats[i]);
@@ -139,6 +142,9 @@ static void log_standing(struct hts_kv_form *form)
     if (standing >= HTI_KV_REFUSED) {
         ht_node_log(form->node, HT_LOG_ERROR, "HT-KV-OLD-DIRECTORY",
                     "store=%s text=\"%s\"", store, text);
+    } else if (standing == HTI_KV_RIVALLED) {
+        ht_node_log(form->node, HT_LOG_ERROR, "HT-KV-EARLIER-STORE",
+                    "store=%s text=\"%s\"", store, text);
     } else if (standing == HTI_KV_WAITING) {
         ht_node_log(form->node, is_early ? HT_LOG_INFO : HT_LOG_WARN,
                     "HT-KV-WAITING", "store=%s text=\"%s\"", store, text);
@@ -166,7 +172,7 @@ static void take_standing(struct hts_kv_form *form,
         form->log_ms = now_ms + LOG_AFTER_MS;
         ht_node_set_fault(form->node, fault_name(member->store, name),
                           plan->standing >= HTI_KV_WAITING ? plan->text : NULL);
-        member->withdrawn = plan->standing >= HTI_KV_REFUSED;
+        member->withdrawn = plan->standing >= HTI_KV_RIVALLED;
         if (member->withdrawn) {
             hts_kv_end_watches(member, "the member's directory is outdated");
         }
@@ -227,7 +233,7 @@ static void answer_creation(struct hts_kv_form *form,
     Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
     ht_args args = HT_REPLY_INIT;
 
-    if (plan->step == HTI_KV_CREATE) {
+    if (plan->step == HTI_KV_CREATE || form->trial.waived) {
         ht_args_message(&args, &empty.base);
         (void)ht_args_reply(form->survey.self, form->creation, &args);
     } else {
@@ -254,6 +260,7 @@ static void on_surveyed(struct hts_kv_survey *survey)
     form->digest = digest;
     if (plan.standing != HTI_KV_SUPERSEDED) {
         hts_kv_plan(&view, &plan);
+        hts_kv_trial_update(&form->trial, &view, ht_now_ms(form->node), &plan);
     }
     form->hears = plan.hears;
     if (view.forced && view.steady) {
@@ -273,10 +280,11 @@ static void begin_round(struct hts_kv_form *form)
 {
     struct own_report own;
     const Report *report = describe(form, &own);
+    bool everybody = (report->group == 0 && !form->member->own.spare) ||
+                     hts_kv_trial_is_open(&form->trial, ht_now_ms(form->node));
 
     form->timer.id = 0;
-    if (!hts_kv_survey_start(&form->survey, report,
-                             report->group == 0 && !form->member->own.spare)) {
+    if (!hts_kv_survey_start(&form->survey, report, everybody)) {
         pause_for(form, PAUSE_MAX_MS);
     }
 }

@@ -274,12 +274,16 @@ static bool yield_to_restored(const struct hts_kv_view *view,
             (other->finished ? other->since > self->since
                              : other->leads && other->unused) &&
             plan->standing != HTI_KV_SUPERSEDED) {
-            found =
-                say(plan, other->finished ? HTI_KV_SUPERSEDED : HTI_KV_REFUSED,
-                    "%s has a restored copy of this store, so this member "
-                    "does not serve; to join that copy, stop this node, "
-                    "move its directory aside, and start it",
-                    other->node);
+            found = say(
+                plan, other->finished ? HTI_KV_SUPERSEDED : HTI_KV_REFUSED,
+                "%s has a restored copy of this store, so this member "
+                "does not serve; to join that copy and lose all writes since "
+                "its backup, stop this node, "
+                "move its directory aside, and start it; to keep this store "
+                "and lose all writes to that copy, "
+                "stop the members that have the copy, move their directories "
+                "aside, put back any old ones, and restart all nodes",
+                other->node);
         }
     }
     return found;

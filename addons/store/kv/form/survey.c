@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* survey.c - collects one report from each of some nodes.  A node is asked in
- * up to three ways, until one works: its member for a Report, its member for
- * Raft's status, which all releases give, and its front for the store that it
- * has met.  The last two answers are turned into reports. */
+ * up to three ways.  Its member is asked for a Report.  If there is none, the
+ * report is made from the member's Raft status, which all releases give, and
+ * from the store that the node's front has met. */
 #include "addons/store/kv/form/survey.h"
 
 #include <hardtack/args.h>
@@ -100,8 +100,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     if (question->way == BY_REPORT && reply->err == HT_ENOVARIANT) {
         ask(question, BY_STATUS);
     } else if (question->way != BY_FRONT &&
-               (lacks || (good && question->way == BY_STATUS &&
-                          question->made.n_seats == 0))) {
+               (lacks || (good && question->way == BY_STATUS))) {
         ask(question, BY_FRONT);
     } else {
         question->answered = good || lacks;

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_new_store.c - all members have lost their disks, and have formed a new
+ * store.  Only then do the hosts come back that know the old one. */
+#include "tests/lib/check.h"
+
+#include <hardtack/args.h>
+#include <hardtack/node.h>
+
+#include "sim/cluster.h"
+#include "tests/sim/store_calls.h"
+
+enum { MEMBERS = 3, HOST = 3, LATE_HOST = 4, NODES, SEEDS = 2 };
+#define REDIAL_MS 60000
+#define TRIAL_MS  120000
+
+static bool begun; /* until then, the nodes have no member */
+
+/* The simulation would wait for a store that it has configured itself. */
+static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+{
+    (void)arg;
+    if (begun && node < MEMBERS) {
+        CHECK_OK(ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY));
+        CHECK_OK(
+            ht_config_set(file, "kv", "members", "n0@sim, n1@sim, n2@sim"));
+    }
+    return HT_OK;
+}
+
+static unsigned count_ready(ht_sim *sim)
+{
+    unsigned count = 0;
+    char why[8];
+
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        count += !ht_node_fault(ht_sim_node(sim, i), NULL, why, sizeof(why));
+    }
+    return count;
+}
+
+static bool serves(void *sim)
+{
+    return count_ready(sim) == MEMBERS;
+}
+
+static bool is_withdrawn(void *sim)
+{
+    return count_ready(sim) == 0;
+}
+
+static void restart(ht_sim *sim, unsigned node)
+{
+    ht_sim_kill(sim, node);
+    HT_SIM_OK(sim, ht_sim_start(sim, node));
+    ht_sim_run(sim, 5000);
+}
+
+/* The hosts can reach only the last member. */
+static ht_sim *form_again(uint64_t seed)
+{
+    static const ht_part *const parts[] = {&ht_kv_part, NULL};
+    const ht_sim_config config = {
+        .seed = seed, .nodes = NODES, .parts = parts, .configure = configure};
+    ht_sim *sim;
+
+    begun = false;
+    CHECK_OK(ht_sim_new(&config, &sim));
+    begun = true;
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        restart(sim, i);
+    }
+    (void)store_put(sim, HOST, "key", "old");
+    (void)store_put(sim, LATE_HOST, "key", "old");
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        sim_store_wipe(sim, i);
+        ht_sim_partition(sim, i, HOST, true);
+        ht_sim_partition(sim, i, LATE_HOST, true);
+    }
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        HT_SIM_OK(sim, ht_sim_start(sim, i));
+    }
+    HT_SIM_CHECK(sim, ht_sim_until(sim, serves, sim, REDIAL_MS));
+    (void)store_put(sim, 0, "key", "new");
+    ht_sim_partition(sim, MEMBERS - 1, HOST, false);
+    HT_SIM_CHECK(sim, ht_sim_until(sim, is_withdrawn, sim, REDIAL_MS));
+    return sim;
+}
+
+static void restart_members(ht_sim *sim)
+{
+    for (unsigned i = 0; i < MEMBERS; i++) {
+        restart(sim, i);
+    }
+    ht_sim_run(sim, REDIAL_MS);
+}
+
+TEST(test_the_store_waits_while_a_witness_knows_another)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        ht_sim *sim = form_again(seed);
+
+        ht_sim_run(sim, TRIAL_MS);
+        HT_SIM_CHECK(sim, ht_kv_put(ht_sim_node(sim, 0), NULL, "key", "", 0,
+                                    NULL, NULL) == HT_EFAILED);
+        restart_members(sim);
+        HT_SIM_CHECK(sim, is_withdrawn(sim));
+        restart(sim, HOST);
+        HT_SIM_CHECK(sim, ht_sim_until(sim, serves, sim, REDIAL_MS));
+        HT_SIM_CHECK(sim, store_has(sim, 0, "key", "new"));
+        /* The other host comes too late to count. */
+        ht_sim_heal(sim);
+        ht_sim_run(sim, REDIAL_MS);
+        HT_SIM_CHECK(sim, sim_ready_links(sim_node_at(sim, LATE_HOST)) ==
+                                  NODES - 1 &&
+                              serves(sim));
+        ht_sim_free(sim);
+    }
+}
+
+static ht_err create(ht_node *node)
+{
+    Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+    ht_args args = HT_ARGS_INIT;
+    ht_reply reply = {0};
+    ht_err err;
+
+    ht_args_message(&args, &empty.base);
+    err = ht_args_call_wait(node, ht_whereis(node, "hardtack.raft.kv"),
+                            "RaftCreate", &args, 10000, &reply);
+    ht_reply_fini(&reply);
+    return err;
+}
+
+TEST(test_an_operator_keeps_the_new_store)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        ht_sim *sim = form_again(seed);
+
+        HT_SIM_OK(sim, create(ht_sim_node(sim, 1)));
+        ht_sim_run(sim, 5000);
+        HT_SIM_CHECK(sim, serves(sim) && store_has(sim, 0, "key", "new"));
+        restart_members(sim);
+        HT_SIM_CHECK(sim, serves(sim));
+        ht_sim_free(sim);
+    }
+}
+
+CHECK_MAIN(NULL, NULL)
