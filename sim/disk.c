@@ -616,3 +616,16 @@ bool sim_disk_flip(struct sim_disk *disk,
     inode->durable.bytes[at] ^= (uint8_t)(1u << (bit & 7));
     return true;
 }
+
+bool sim_disk_cut(struct sim_disk *disk, const char *prefix, uint64_t len)
+{
+    struct inode *inode = by_prefix(disk, prefix);
+
+    if (inode == NULL || len >= inode->now.len) {
+        return false;
+    }
+    settle(inode);
+    inode->now.len = len;
+    inode->durable.len = MIN(inode->durable.len, len);
+    return true;
+}

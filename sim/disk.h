@@ -52,6 +52,9 @@ bool sim_disk_flip(struct sim_disk *disk,
                    const char *prefix,
                    uint64_t at,
                    uint8_t bit);
+/* Cuts the file with that prefix to len bytes.  Returns false if there is no
+ * such file, or if it is not longer. */
+bool sim_disk_cut(struct sim_disk *disk, const char *prefix, uint64_t len);
 /* Deletes everything: a new disk. */
 void sim_disk_wipe(struct sim_disk *disk);
 

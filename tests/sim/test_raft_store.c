@@ -10,6 +10,7 @@
 
 #define FILE_BYTES 1024u
 #define SLOT_2     4096u /* of the meta file */
+#define THIRD_FILE "log-0000000000000003"
 
 static struct sim_disk *simulated;
 static struct hts_disk disk;
@@ -127,6 +128,73 @@ TEST(test_the_received_snapshot_is_missing)
     assert_string_equal(hts_disk_error_message(HT_ECORRUPT),
                         "log: entries are missing between snapshot and log");
     end();
+}
+
+static void check_refused(const char *why)
+{
+    for (int read_only = 0; read_only < 2; read_only++) {
+        CHECK_ERR(open_store(read_only != 0), HT_ECORRUPT);
+        assert_string_equal(hts_disk_error_message(HT_ECORRUPT), why);
+    }
+}
+
+/* Leaves a log of three files. */
+static void begin_with_log(void)
+{
+    begin(1);
+    CHECK_OK(open_store(false));
+    CHECK_OK(append(2, 15));
+    close_store();
+}
+
+TEST(test_the_newest_file_is_missing)
+{
+    begin_with_log();
+    CHECK(disk.ops->unlink(disk.arg, THIRD_FILE) == 0);
+    check_refused(THIRD_FILE ", offset 0: the file is missing");
+    end();
+}
+
+TEST(test_the_newest_file_was_cut_short)
+{
+    begin_with_log();
+    CHECK(sim_disk_cut(simulated, THIRD_FILE, 216));
+    check_refused(THIRD_FILE ", offset 216: the file was cut short");
+    end();
+}
+
+/* An earlier release has added files, and has deleted the recorded one.  The
+ * next start records the newest again. */
+TEST(test_the_record_is_out_of_date)
+{
+    begin_with_log();
+    CHECK_OK(open_store(false));
+    take_snapshot(16);
+    hts_log_trim(store->log, 17);
+    close_store();
+    CHECK_OK(hts_meta_write_newest(
+        &disk, (struct hts_newest_log){.number = 1, .size = 2 * FILE_BYTES}));
+    CHECK_OK(open_store(false));
+    close_store();
+    CHECK(disk.ops->unlink(disk.arg, THIRD_FILE) == 0);
+    check_refused(THIRD_FILE ", offset 0: the file is missing");
+    end();
+}
+
+/* The power fails at each step of the move to another file. */
+TEST(test_the_record_refuses_no_crash)
+{
+    for (unsigned run = 0; run < 400; run++) {
+        begin(run);
+        CHECK_OK(open_store(false));
+        sim_disk_die_after(simulated, 1 + run % 40);
+        (void)!append(2, 15);
+        close_store();
+        sim_disk_crash(simulated);
+        CHECK_OK(open_store(false));
+        close_store();
+        end();
+    }
 }
 
 /* Removes what an unfinished creation has left, and nothing else. */

@@ -6,6 +6,7 @@
 #include "addons/store/raft/member.h"
 
 #include <hardtack/layer.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -395,6 +396,10 @@ ht_err hts_member_open(ht_raft *raft)
     if (err == HT_OK) {
         raft->renewal = (struct hts_meta){0};
         err = check_name(&boot, config.node);
+    }
+    if (boot.torn_bytes > 0) {
+        ht_node_log(raft->node, HT_LOG_WARN, "HT-RAFT-REPAIRED",
+                    "group=%s bytes=%" PRIu64, raft->group, boot.torn_bytes);
     }
     if (err == HT_OK) {
         err = hts_core_new(&config, &ops, raft, raft->table, raft->machine,

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "addons/store/raft/disk/log_format.h"
+#include "addons/store/raft/disk/meta.h"
 #include "addons/store/raft/format/bytes.h"
 
 /* A new file is filled with zeros in blocks of this size. */
@@ -157,6 +158,15 @@ static ht_err write_head(struct hts_log *log, uint64_t number)
         log->disk.ops->pwrite(log->disk.arg, log->fd, head, sizeof(head), 0));
 }
 
+ht_err hts_log_record_newest(struct hts_log *log)
+{
+    struct hts_newest_log newest = {log->files[log->files_count - 1].number,
+                                    log->size};
+
+    log->fsyncs++;
+    return hts_meta_write_newest(&log->disk, newest);
+}
+
 /* Continues in the next file, with room for a record of that size.  The present
  * file is synced first: once another file follows, its end must never look
  * torn. */
@@ -215,6 +225,9 @@ static ht_err roll(struct hts_log *log, size_t record)
     if (err == HT_OK) {
         err = hts_disk_err(disk->ops->sync_dir(disk->arg));
         log->fsyncs++;
+    }
+    if (err == HT_OK) {
+        err = hts_log_record_newest(log);
     }
     /* ENOSPC here does not mean that the disk has no room for data, so do not
      * retry. */

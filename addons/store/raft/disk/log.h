@@ -20,6 +20,11 @@
  * If the last batch of records before a crash was synced and is damaged later,
  * it cannot be told from an interrupted write.
  *
+ * Nothing in the log shows that its newest file is missing or was cut short. So
+ * the metadata file records that file's number and size, after the file is on
+ * disk and before it gets a record.  A crash or an earlier release may leave a
+ * later file than the recorded one, but never only earlier ones.
+ *
  * Thread: one at a time, except for hts_log_prepare() and hts_log_sweep(),
  * which a second thread may call. */
 #ifndef HTI_RAFT_DISK_LOG_H

@@ -86,6 +86,8 @@ bool hts_log_record_read(const uint8_t *buf,
 void hts_log_name(char name[32], uint64_t number);
 /* Adds a file to the list, as the latest. */
 HT_MUSTUSE ht_err hts_log_add_file(struct hts_log *log, uint64_t number);
+/* Records the latest file in the metadata file (meta.h). */
+HT_MUSTUSE ht_err hts_log_record_newest(struct hts_log *log);
 /* The latest file contains an entry with this index. */
 void hts_log_holds(struct hts_log *log, uint64_t index);
 

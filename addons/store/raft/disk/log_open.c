@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "addons/store/raft/disk/log_format.h"
+#include "addons/store/raft/disk/meta.h"
 
 #define VERSION_END 12 /* bytes of a file's head, up to its version */
 
@@ -19,6 +20,7 @@ struct reading {
     uint64_t count;
     uint64_t *numbers; /* the numbers of the files on disk */
     size_t numbers_count;
+    struct hts_newest_log newest; /* as recorded */
     bool read_only;
 };
 
@@ -306,6 +308,9 @@ static ht_err scan(struct reading *reading,
     if (err != HT_OK) {
         return err;
     }
+    if (number == reading->newest.number && len < reading->newest.size) {
+        return corrupt(number, len, "the file was cut short");
+    }
     if (was_durable(reading->log, buf, len, at)) {
         return corrupt(number, at, "a record is damaged that was durable");
     }
@@ -320,11 +325,16 @@ static ht_err scan(struct reading *reading,
 static ht_err scan_all(struct reading *reading)
 {
     struct hts_log *log = reading->log;
-    ht_err err = HT_OK;
+    size_t count = reading->numbers_count;
+    ht_err err = hts_meta_read_newest(&log->disk, &reading->newest);
 
-    for (size_t i = 0; err == HT_OK && i < reading->numbers_count; i++) {
+    if (reading->newest.number >
+        (count > 0 ? reading->numbers[count - 1] : 0)) {
+        return corrupt(reading->newest.number, 0, "the file is missing");
+    }
+    for (size_t i = 0; err == HT_OK && i < count; i++) {
         uint64_t number = reading->numbers[i];
-        bool last = i + 1 == reading->numbers_count;
+        bool last = i + 1 == count;
         uint8_t *buf = NULL;
         size_t len = 0;
         int fd = -1;
@@ -377,6 +387,9 @@ ht_err hts_log_open(const struct hts_disk *disk,
     free(reading.numbers);
     if (err == HT_OK && !read_only) {
         err = hts_log_sync(log);
+    }
+    if (err == HT_OK && !read_only && log->files_count > 0) {
+        err = hts_log_record_newest(log);
     }
     if (err != HT_OK) {
         hts_log_free(log);

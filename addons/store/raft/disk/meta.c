@@ -15,8 +15,12 @@
 #define SLOT_BYTES_V1 64
 /* Distance of the slots, so that no disk sector contains both. */
 #define SLOT_SPACE 4096
-#define FILE_NAME  "meta"
-#define NEW_NAME   "meta-new"
+/* A note is a checksum and two numbers.  It lies outside the sector of the
+ * first slot, but in the same block, so that it needs no free space. */
+#define NOTE_BYTES  20
+#define NEWEST_NOTE 512
+#define FILE_NAME   "meta"
+#define NEW_NAME    "meta-new"
 
 static void encode(uint8_t slot[SLOT_BYTES], const struct hts_meta *meta)
 {
@@ -69,6 +73,34 @@ static ht_err refuse(const uint8_t *first, const uint8_t *second)
                ? hts_disk_other_version(FILE_NAME, version, VERSION)
                : hts_disk_fail(HT_ECORRUPT, "%s: both copies are damaged",
                                FILE_NAME);
+}
+
+/* Both values are 0 if the note is absent or damaged. */
+static int read_note(const struct hts_disk *disk,
+                     int fd,
+                     uint64_t at,
+                     uint64_t ret_values[2])
+{
+    uint8_t note[NOTE_BYTES] = {0};
+    ssize_t got = disk->ops->pread(disk->arg, fd, note, sizeof(note), at);
+    bool good = hti_get_le(note, 4) == hts_crc(note + 4, NOTE_BYTES - 4);
+
+    ret_values[0] = good ? hti_get_le(note + 4, 8) : 0;
+    ret_values[1] = good ? hti_get_le(note + 12, 8) : 0;
+    return got < 0 ? (int)got : 0;
+}
+
+static int write_note(const struct hts_disk *disk,
+                      int fd,
+                      uint64_t at,
+                      const uint64_t values[2])
+{
+    uint8_t note[NOTE_BYTES];
+
+    hti_put_le(note + 4, values[0], 8);
+    hti_put_le(note + 12, values[1], 8);
+    hti_put_le(note, hts_crc(note + 4, NOTE_BYTES - 4), 4);
+    return disk->ops->pwrite(disk->arg, fd, note, sizeof(note), at);
 }
 
 ht_err hts_meta_read(const struct hts_disk *disk, struct hts_meta *ret_meta)
@@ -150,4 +182,36 @@ ht_err hts_meta_write(const struct hts_disk *disk,
         disk->ops->close(disk->arg, fd);
     }
     return hts_disk_err(err) == HT_OK ? HT_OK : HT_EIO;
+}
+
+ht_err hts_meta_write_newest(const struct hts_disk *disk,
+                             struct hts_newest_log newest)
+{
+    int fd = disk->ops->open(disk->arg, FILE_NAME, HTI_DISK_WRITE);
+    int err;
+
+    if (fd < 0) {
+        return fd == -ENOENT ? HT_OK : hts_disk_err(fd);
+    }
+    err = write_note(disk, fd, NEWEST_NOTE,
+                     (uint64_t[]){newest.number, newest.size});
+    if (err == 0) {
+        err = disk->ops->sync(disk->arg, fd);
+    }
+    disk->ops->close(disk->arg, fd);
+    return hts_disk_err(err);
+}
+
+ht_err hts_meta_read_newest(const struct hts_disk *disk,
+                            struct hts_newest_log *ret_newest)
+{
+    uint64_t values[2] = {0};
+    int fd = disk->ops->open(disk->arg, FILE_NAME, HTI_DISK_READ);
+    int err = fd < 0 ? fd : read_note(disk, fd, NEWEST_NOTE, values);
+
+    if (fd >= 0) {
+        disk->ops->close(disk->arg, fd);
+    }
+    *ret_newest = (struct hts_newest_log){values[0], values[1]};
+    return err == -ENOENT ? HT_OK : hts_disk_err(err);
 }

@@ -5,7 +5,11 @@
  * The file has two copies of these values, each in a slot with a checksum.  A
  * vote counts only after both slots have been written and synced, one after the
  * other.  So a crash leaves at least one valid slot, and damage to one slot is
- * detected and repaired. */
+ * detected and repaired.
+ *
+ * Between the slots are *notes*, which releases before 0.5.0 neither read nor
+ * change.  A note says only what stays true while such a release uses the
+ * directory.  It has a checksum, and a damaged note counts as absent. */
 #ifndef HTI_RAFT_DISK_META_H
 #define HTI_RAFT_DISK_META_H
 
@@ -35,5 +39,17 @@ HT_MUSTUSE ht_err hts_meta_create(const struct hts_disk *disk,
 HT_MUSTUSE ht_err hts_meta_write(const struct hts_disk *disk,
                                  const struct hts_meta *meta,
                                  uint64_t *ret_fsyncs);
+
+/* A file of the log, with the size in which it was created. */
+struct hts_newest_log {
+    uint64_t number; /* 0: none is recorded */
+    uint64_t size;
+};
+/* Records the newest file of the log, whose name and size must be on disk.  It
+ * needs no free space, and does nothing while there is no metadata file. */
+HT_MUSTUSE ht_err hts_meta_write_newest(const struct hts_disk *disk,
+                                        struct hts_newest_log newest);
+HT_MUSTUSE ht_err hts_meta_read_newest(const struct hts_disk *disk,
+                                       struct hts_newest_log *ret_newest);
 
 #endif /* HTI_RAFT_DISK_META_H */
