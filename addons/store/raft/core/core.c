@@ -369,6 +369,9 @@ static ht_err job_done(struct hts_core *core, struct hts_job *job)
     case HTI_JOB_SNAP_END:
     case HTI_JOB_SNAP_ABANDON:
         return hts_core_snap_done(core, job);
+    case HTI_JOB_SNAP_CHECK:
+        hts_core_snap_checked(core, job);
+        return HT_OK;
     case HTI_JOB_PIECE_READ:
         return hts_core_xfer_done(core, job);
     case HTI_JOB_PIECE_WRITE:

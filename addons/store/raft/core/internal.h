@@ -78,6 +78,8 @@ struct hts_xfer {
     uint64_t round_began_us;
     uint64_t round_least_us; /* the shortest so far */
     uint64_t moved_us;       /* when the member last acknowledged something */
+    uint64_t resent_us;      /* when it last began, or went back to acked */
+    bool is_stalled;         /* it went back, and nothing was acknowledged */
     uint64_t wanted_us;      /* when libraft last asked for this transfer */
     /* The member's and the leader's last entries, as of moved_us. */
     uint64_t matched, goal;
@@ -195,6 +197,8 @@ struct hts_core {
     unsigned round_acked;
 
     struct hts_snap_info snap; /* the latest one on disk; index 0: none */
+    bool checking_snap;        /* a check of its file is in progress */
+    bool snap_is_damaged;      /* it is not sent, and a new one is due */
     enum hts_taking taking;
     struct hts_snap_info taking_info;
     void *cursor;
@@ -344,6 +348,10 @@ void hts_core_snap_make_room(struct hts_core *core);
  * left. */
 void hts_core_sweep(struct hts_core *core, const struct hts_job *done);
 ht_err hts_core_snap_done(struct hts_core *core, struct hts_job *job);
+/* Checks the latest snapshot's file, block by block.  If it is damaged, the
+ * transfers end, and the member writes a new one from the state in memory. */
+void hts_core_snap_check(struct hts_core *core);
+void hts_core_snap_checked(struct hts_core *core, const struct hts_job *done);
 ht_err hts_core_restore_start(struct hts_core *core, uint64_t index);
 ht_err hts_core_restore_done(struct hts_core *core, struct hts_job *job);
 ht_err hts_core_conf_applied(struct hts_core *core,

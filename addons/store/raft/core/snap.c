@@ -185,7 +185,7 @@ bool hts_core_snap_due(const struct hts_core *core)
     const struct hts_core_config *config = &core->config;
     bool early = is_early(core, factor);
 
-    return core->taking_asked ||
+    return core->taking_asked || core->snap_is_damaged ||
            (entries >= factor * config->snapshot_after_entries &&
             !(early && config->entries_may_grow)) ||
            (core->since_bytes >= factor * config->snapshot_after_bytes &&
@@ -222,8 +222,8 @@ void hts_core_snap_run(struct hts_core *core)
     }
     if (core->started && core->taking == HTI_TAKING_NONE && !core->restoring &&
         core->intake.from == 0 && core->failed == HT_OK &&
-        core->applied > core->snap.index && core->conf_len > 0 &&
-        core->applied <= core->raft.last_stored &&
+        (core->applied > core->snap.index || core->snap_is_damaged) &&
+        core->conf_len > 0 && core->applied <= core->raft.last_stored &&
         core->now.us >= core->taking_not_before_us &&
         (hts_core_snap_due(core) || makes_room(core))) {
         begin(core);
@@ -379,28 +379,37 @@ static unsigned trailing(const struct hts_core *core, uint64_t index)
     return count;
 }
 
-static ht_err taken(struct hts_core *core, uint64_t size)
+/* Tells libraft of the latest snapshot. */
+static ht_err announce(struct hts_core *core)
 {
+    const struct hts_snap_info *info = &core->snap;
     struct raft_event event = {.type = RAFT_SNAPSHOT};
-    struct hts_snap_info info = core->taking_info;
     ht_err err;
 
-    core->taking_info = (struct hts_snap_info){0};
-    info.size = size;
-    event.snapshot.metadata.index = info.index;
-    event.snapshot.metadata.term = info.term;
-    event.snapshot.metadata.configuration_index = info.conf_index;
-    event.snapshot.trailing = trailing(core, info.index);
-    err = hts_conf_decode(info.conf, info.conf_len,
-                          &event.snapshot.metadata.configuration);
-    if (err == HT_OK) {
-        hts_snap_info_fini(&core->snap);
-        core->snap = info;
-        core->stats.snapshots++;
-        err = hts_core_step(core, &event, NULL);
-    } else {
-        hts_snap_info_fini(&info);
+    /* It replaces a damaged file, and libraft asserts that an index is new. */
+    if (info->index == core->raft.trail.snapshot.index) {
+        return HT_OK;
     }
+    event.snapshot.metadata.index = info->index;
+    event.snapshot.metadata.term = info->term;
+    event.snapshot.metadata.configuration_index = info->conf_index;
+    event.snapshot.trailing = trailing(core, info->index);
+    err = hts_conf_decode(info->conf, info->conf_len,
+                          &event.snapshot.metadata.configuration);
+    return err == HT_OK ? hts_core_step(core, &event, NULL) : err;
+}
+
+static ht_err taken(struct hts_core *core, uint64_t size)
+{
+    ht_err err;
+
+    hts_snap_info_fini(&core->snap);
+    core->snap = core->taking_info;
+    core->snap.size = size;
+    core->snap_is_damaged = false;
+    core->taking_info = (struct hts_snap_info){0};
+    core->stats.snapshots++;
+    err = announce(core);
     if (err != HT_OK) {
         return hts_core_fail(core, err, "a snapshot's configuration");
     }
@@ -430,6 +439,44 @@ ht_err hts_core_snap_done(struct hts_core *core, struct hts_job *job)
     }
     next_piece(core);
     return core->failed;
+}
+
+/* ---- checking ------------------------------------------------------------ */
+
+static void check_from(struct hts_core *core, uint64_t offset, uint64_t bytes)
+{
+    struct hts_job *job = new_job(core, HTI_JOB_SNAP_CHECK);
+
+    if (job != NULL) {
+        job->index = core->snap.index;
+        job->offset = offset;
+        job->size = bytes;
+        core->checking_snap = true;
+        hts_core_submit(core, job);
+    }
+}
+
+void hts_core_snap_check(struct hts_core *core)
+{
+    if (!core->checking_snap) {
+        check_from(core, 0, 0);
+    }
+}
+
+void hts_core_snap_checked(struct hts_core *core, const struct hts_job *done)
+{
+    core->checking_snap = false;
+    if (done->index != core->snap.index || !hts_core_is(core, RAFT_LEADER)) {
+        return; /* a newer snapshot may have replaced the file */
+    }
+    if (done->err != HT_OK) {
+        hts_core_say(core, HT_LOG_ERROR, "HT-RAFT-DAMAGED",
+                     "group=%s text=\"%s\"", core->group, done->text);
+        core->snap_is_damaged = true;
+        memset(core->xfers, 0, sizeof(core->xfers));
+    } else if (done->len > 0) {
+        check_from(core, done->offset, done->size);
+    }
 }
 
 /* ---- restoring ----------------------------------------------------------- */

@@ -3,10 +3,10 @@
  *
  * The sender sends the snapshot's file unchanged, and the receiver acknowledges
  * the bytes that it has written.  The sender keeps several chunks in flight,
- * and after a loss it continues from the last acknowledged byte.  Heartbeats
- * can pass between the chunks.  The receiver syncs and checks the complete
- * file, and then tells libraft, the Raft library, as if the snapshot had come
- * in one message.
+ * and after a loss it continues from the last acknowledged byte.  Meanwhile it
+ * checks its file (snap.c).  Heartbeats can pass between the chunks.  The
+ * receiver syncs and checks the complete file, and then tells libraft, the Raft
+ * library, as if the snapshot had come in one message.
  *
  * libraft does not know about the chunks, so at every heartbeat it asks the
  * sender again to send the snapshot.  Such a request does not restart a
@@ -66,7 +66,7 @@ static void read_more(struct hts_core *core, struct hts_xfer *xfer)
 static void send_again(struct hts_core *core, struct hts_xfer *xfer)
 {
     xfer->asked = xfer->acked;
-    xfer->moved_us = core->now.us;
+    xfer->resent_us = core->now.us;
     xfer->window = (uint64_t)HTI_PIECES_AHEAD * core->config.piece_bytes;
     xfer->round_end = xfer->acked + 1;
     xfer->round_began_us = core->now.us;
@@ -98,6 +98,21 @@ static void begin(struct hts_core *core, struct hts_xfer *xfer)
     xfer->index = core->snap.index;
     xfer->size = core->snap.size;
     xfer->acked = 0;
+    xfer->moved_us = core->now.us;
+    xfer->is_stalled = false;
+    hts_core_snap_check(core);
+    send_again(core, xfer);
+}
+
+/* Nothing was acknowledged for an election timeout.  If sending the rest again
+ * does not help, the member may have forgotten the transfer, and waits for the
+ * first piece.  If it has not, it answers that piece with its position. */
+static void resume(struct hts_core *core, struct hts_xfer *xfer)
+{
+    if (xfer->is_stalled) {
+        xfer->acked = 0;
+    }
+    xfer->is_stalled = true;
     send_again(core, xfer);
 }
 
@@ -109,7 +124,7 @@ void hts_core_xfer_want(struct hts_core *core, uint64_t id, const char *node)
     if (fresh) {
         xfer = find(core, 0);
     }
-    if (xfer == NULL || core->snap.index == 0) {
+    if (xfer == NULL || core->snap.index == 0 || core->snap_is_damaged) {
         return;
     }
     xfer->wanted_us = core->now.us;
@@ -164,6 +179,7 @@ void hts_core_xfer_ack(struct hts_core *core, const struct hts_wire *wire)
         return;
     }
     xfer->moved_us = core->now.us;
+    xfer->is_stalled = false;
     xfer->goal = hts_core_index(core);
     xfer->acked = wire->u.piece.offset;
     if (xfer->asked < xfer->acked) {
@@ -215,9 +231,10 @@ void hts_core_xfer_tick(struct hts_core *core)
              xfer->acked == xfer->size) ||
             core->now.us - moved > 30 * election_us) {
             *xfer = (struct hts_xfer){0};
-        } else if (core->now.us - xfer->moved_us > election_us &&
+        } else if (core->now.us - MAX(xfer->moved_us, xfer->resent_us) >
+                       election_us &&
                    xfer->acked < xfer->size) {
-            send_again(core, xfer);
+            resume(core, xfer);
         } else if (xfer->acked == xfer->size &&
                    core->now.us - xfer->moved_us > 4 * election_us &&
                    core->now.us - xfer->wanted_us < election_us) {
@@ -417,6 +434,7 @@ static ht_err installed(struct hts_core *core)
     event.persisted_snapshot.last = true;
     hts_snap_info_fini(&core->snap);
     core->snap = core->intake.info;
+    core->snap_is_damaged = false;
     core->intake.info = (struct hts_snap_info){0};
     core->intake.meta.configuration.servers = NULL;
     forget_intake(core);

@@ -530,6 +530,28 @@ static ht_err snap_end(struct hts_store *store, struct hts_job *job)
     return err;
 }
 
+static ht_err snap_check(struct hts_store *store, struct hts_job *job)
+{
+    struct hts_snap_reader reader;
+    char name[32];
+    ht_err err;
+
+    hts_snap_name(name, job->index);
+    err = hts_snap_open(&store->disk, name, &reader);
+    if (err != HT_OK) {
+        return err;
+    }
+    if (job->offset > 0) {
+        reader.at = job->offset;
+        reader.bytes = job->size;
+    }
+    err = hts_snap_next(&store->disk, &reader, &job->data, &job->len);
+    job->offset = reader.at;
+    job->size = reader.bytes;
+    hts_snap_close(&store->disk, &reader);
+    return err;
+}
+
 static ht_err piece_read(struct hts_store *store, struct hts_job *job)
 {
     const struct hts_disk *disk = &store->disk;
@@ -651,6 +673,7 @@ static ht_err run(struct hts_store *store, struct hts_job *job)
         [HTI_JOB_SNAP_WRITE] = snap_write,
         [HTI_JOB_SNAP_END] = snap_end,
         [HTI_JOB_SNAP_ABANDON] = snap_abandon,
+        [HTI_JOB_SNAP_CHECK] = snap_check,
         [HTI_JOB_PIECE_READ] = piece_read,
         [HTI_JOB_PIECE_WRITE] = piece_write,
         [HTI_JOB_PIECE_END] = piece_end,

@@ -33,10 +33,13 @@ enum hts_job_kind {
     /* The files' queue. */
     HTI_JOB_SPARE, /* the log's next file; returns the disk's room as size */
     HTI_JOB_SWEEP, /* one step of deleting the files that are not needed */
-    HTI_JOB_SNAP_BEGIN,    /* info */
-    HTI_JOB_SNAP_WRITE,    /* data */
-    HTI_JOB_SNAP_END,      /* index; returns size */
-    HTI_JOB_SNAP_ABANDON,  /* cancels the snapshot that is being written */
+    HTI_JOB_SNAP_BEGIN,   /* info */
+    HTI_JOB_SNAP_WRITE,   /* data */
+    HTI_JOB_SNAP_END,     /* index; returns size */
+    HTI_JOB_SNAP_ABANDON, /* cancels the snapshot that is being written */
+    /* index, offset, size: checks the block at offset (0: the first), before
+     * which are size bytes of data.  It advances both; len 0: the end. */
+    HTI_JOB_SNAP_CHECK,
     HTI_JOB_PIECE_READ,    /* index, offset, len; returns data and size */
     HTI_JOB_PIECE_WRITE,   /* offset, data; offset 0 creates the file */
     HTI_JOB_PIECE_END,     /* checks the received file; returns info */
