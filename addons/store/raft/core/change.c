@@ -201,9 +201,12 @@ ht_err hts_core_add(struct hts_core *core,
     return HT_OK;
 }
 
-/* The responsive voter with the most entries; 0: none responds.  libraft itself
- * would also choose a dead one. */
-static uint64_t furthest(const struct hts_core *core)
+/* The voter with the most entries among those that are fit and have the entries
+ * up to `least`; 0: there is none.  libraft itself would also choose a dead
+ * one. */
+static uint64_t furthest(const struct hts_core *core,
+                         bool (*is_fit)(const struct hts_core *, uint64_t id),
+                         uint64_t least)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     uint64_t best = 0;
@@ -214,9 +217,9 @@ static uint64_t furthest(const struct hts_core *core)
         raft_index match = 0;
 
         if (server->role == RAFT_VOTER && server->id != core->meta.id &&
-            hts_core_hears(core, server->id) &&
+            is_fit(core, server->id) &&
             raft_match_index(&core->raft, server->id, &match) == 0 &&
-            (best == 0 || match > best_match)) {
+            match >= least && (best == 0 || match > best_match)) {
             best = server->id;
             best_match = match;
         }
@@ -242,16 +245,15 @@ static ht_err hand_to(struct hts_core *core, uint64_t id)
                : err;
 }
 
-void hts_core_hand_over(struct hts_core *core)
+void hts_core_hand_over(struct hts_core *core, const char *why)
 {
-    uint64_t id = furthest(core);
+    uint64_t id = furthest(core, hts_core_has_room, core->raft.commit_index);
 
     if (core->raft.leader_state.transferee != 0 || hand_to(core, id) != HT_OK) {
         return;
     }
     if (core->change.kind != HTI_CHANGE_NONE) {
-        hts_core_change_end(core, HT_ECANCELLED,
-                            "the leader's disk does not answer");
+        hts_core_change_end(core, HT_ECANCELLED, why);
     }
     begin(core, HTI_CHANGE_TRANSFER, "", id, NULL, NULL);
     until(core, 3);
@@ -259,7 +261,7 @@ void hts_core_hand_over(struct hts_core *core)
 
 static ht_err leave(struct hts_core *core, ht_raft_change_fn done, void *arg)
 {
-    ht_err err = hand_to(core, furthest(core));
+    ht_err err = hand_to(core, furthest(core, hts_core_hears, 0));
 
     if (err == HT_OK) {
         begin(core, HTI_CHANGE_LEAVE, core->node, core->meta.id, done, arg);
@@ -374,7 +376,7 @@ ht_err hts_core_transfer(struct hts_core *core,
     if (named && server->id == core->meta.id) {
         return hts_core_refuse(core, HT_EEXIST, "it leads already");
     }
-    id = named ? server->id : furthest(core);
+    id = named ? server->id : furthest(core, hts_core_hears, 0);
     err = hand_to(core, id);
     if (err == HT_OK) {
         begin(core, HTI_CHANGE_TRANSFER, named ? node : "", id, done, arg);

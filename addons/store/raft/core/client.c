@@ -104,7 +104,8 @@ ht_err hts_core_propose(struct hts_core *core,
         return HT_ETOOBIG;
     }
     if (!has_room(core)) {
-        return HT_ENOSPC;
+        /* If only this disk is full, another member is about to lead. */
+        return hts_core_majority_has_room(core) ? HT_ENOTLEADER : HT_ENOSPC;
     }
     if (pending(core) >= core->config.pending_max ||
         (core->pending_bytes > 0 &&

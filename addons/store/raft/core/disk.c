@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* disk.c - detects that a Raft member's disk is slow, by the age of the oldest
  * write that has not finished yet.  Timing only the finished writes would not
- * reveal a disk that hangs. */
+ * reveal a disk that hangs.  A leader whose disk hangs or is full lets another
+ * member lead. */
 #include <inttypes.h>
 
 #include "addons/store/raft/core/internal.h"
@@ -31,6 +32,42 @@ uint64_t hts_core_disk_waits_us(const struct hts_core *core)
                : 0;
 }
 
+bool hts_core_has_room(const struct hts_core *core, uint64_t id)
+{
+    for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {
+        if (core->heard[i].id == id) {
+            return !core->heard[i].full && hts_core_hears(core, id);
+        }
+    }
+    return id == core->meta.id && !core->full;
+}
+
+bool hts_core_majority_has_room(const struct hts_core *core)
+{
+    const struct raft_configuration *conf = &core->raft.configuration;
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < conf->n; i++) {
+        count += conf->servers[i].role == RAFT_VOTER &&
+                 hts_core_has_room(core, conf->servers[i].id);
+    }
+    return count > hts_conf_voters(conf) / 2;
+}
+
+static void watch_room(struct hts_core *core)
+{
+    if (!core->full) {
+        return;
+    }
+    if (!hts_core_is(core, RAFT_LEADER)) {
+        /* A follower applies only what it has stored.  So the proposals from
+         * its time as the leader would get no answer until there is room. */
+        hts_core_skipped(core, UINT64_MAX, 0);
+    } else if (hts_core_majority_has_room(core)) {
+        hts_core_hand_over(core, "the leader's disk is full");
+    }
+}
+
 static void say(struct hts_core *core, ht_log_level level, uint64_t waits_us)
 {
     core->disk_told_us = waits_us;
@@ -46,7 +83,7 @@ static void say(struct hts_core *core, ht_log_level level, uint64_t waits_us)
  * member of that majority. */
 #define HAND_OVER_TIMEOUTS 8
 
-void hts_core_disk_watch(struct hts_core *core)
+static void watch_delay(struct hts_core *core)
 {
     uint64_t waits_us = hts_core_disk_waits_us(core);
     uint64_t told_us = core->disk_told_us;
@@ -63,7 +100,13 @@ void hts_core_disk_watch(struct hts_core *core)
         if (waits_us >= HAND_OVER_TIMEOUTS * timeout_us &&
             hts_core_is(core, RAFT_LEADER) &&
             core->raft.commit_index > core->raft.last_stored) {
-            hts_core_hand_over(core);
+            hts_core_hand_over(core, "the leader's disk does not answer");
         }
     }
+}
+
+void hts_core_disk_watch(struct hts_core *core)
+{
+    watch_room(core);
+    watch_delay(core);
 }

@@ -135,6 +135,14 @@ struct hts_change {
     void *arg;
 };
 
+/* What is known of another member from its messages. */
+struct hts_heard {
+    uint64_t id;
+    uint64_t us;         /* when it last sent something */
+    uint64_t sent_first; /* the first of the entries last sent to it */
+    bool full;           /* it last reported that its disk is full */
+};
+
 struct hts_core {
     struct raft raft;
     bool raft_made;
@@ -222,12 +230,7 @@ struct hts_core {
     char intake_node[HT_RAFT_NAME_MAX];
 
     struct hts_change change;
-    struct {
-        uint64_t id;
-        uint64_t us;
-        uint64_t sent_first;      /* the first of the entries last sent to it */
-        bool full;                /* it last reported that its disk is full */
-    } heard[HT_RAFT_MEMBERS_MAX]; /* when each member last sent something */
+    struct hts_heard heard[HT_RAFT_MEMBERS_MAX];
     ht_err failed;
     char failure[256];
     char refusal[256];       /* why a change was refused */
@@ -293,6 +296,11 @@ void hts_core_disk_begins(struct hts_core *core);
 void hts_core_disk_ends(struct hts_core *core);
 /* The age of the oldest unfinished write; 0: there is none. */
 uint64_t hts_core_disk_waits_us(const struct hts_core *core);
+/* Whether that member answers, and has not reported a full disk. */
+bool hts_core_has_room(const struct hts_core *core, uint64_t id);
+/* Whether that is true of a majority of the voters. */
+bool hts_core_majority_has_room(const struct hts_core *core);
+/* Reacts to a slow or a full disk. */
 void hts_core_disk_watch(struct hts_core *core);
 
 /* ---- settle.c ------------------------------------------------------------ */
@@ -384,9 +392,9 @@ void hts_core_xfer_fini(struct hts_core *core);
 /* ---- change.c ------------------------------------------------------------ */
 
 ht_err hts_core_change_run(struct hts_core *core);
-/* Transfers the lead to the voter with the most entries, whatever change is in
- * progress. */
-void hts_core_hand_over(struct hts_core *core);
+/* Transfers the lead to a voter that has room and all committed entries, if
+ * there is one.  A change that is in progress ends with the reason `why`. */
+void hts_core_hand_over(struct hts_core *core, const char *why);
 void hts_core_hello_ack(struct hts_core *core,
                         const char *node,
                         const struct hts_wire *wire);
