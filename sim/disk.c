@@ -14,6 +14,7 @@
 #define SECTOR      512u
 #define CHANGES_MAX 256
 #define FDS_MAX     32
+#define NAME_BYTES  64
 
 struct data {
     uint8_t *bytes;
@@ -40,14 +41,14 @@ struct inode {
 };
 
 struct name {
-    char name[32];
+    char name[NAME_BYTES];
     struct inode *inode;
     UT_hash_handle hh;
 };
 
 /* A change of a name that is not on the disk yet. */
 struct change {
-    char name[32];
+    char name[NAME_BYTES];
     struct inode *inode; /* NULL: it is gone */
 };
 
@@ -220,7 +221,7 @@ rename_to(struct sim_disk *disk, const char *name, struct inode *inode)
     }
     set(&disk->now, name, inode);
     change = &disk->changes[disk->changes_count++];
-    snprintf(change->name, 32, "%s", name);
+    snprintf(change->name, sizeof(change->name), "%s", name);
     change->inode = ref(inode);
 }
 
@@ -370,6 +371,15 @@ static int op_rename(void *arg, const char *from, const char *to)
     return 0;
 }
 
+/* The folder is only a part of the name. */
+static int op_move_into(void *arg, const char *name, const char *folder)
+{
+    char to[NAME_BYTES];
+
+    snprintf(to, sizeof(to), "%s/%s", folder, name);
+    return op_rename(arg, name, to);
+}
+
 static int op_unlink(void *arg, const char *name)
 {
     struct sim_disk *disk = arg;
@@ -407,7 +417,9 @@ static int op_list(void *arg,
     }
     names = copy(disk->now); /* fn may remove files */
     for (struct name *at = names; at != NULL; at = at->hh.next) {
-        fn(at->name, at->inode->now.len, fn_arg);
+        if (strchr(at->name, '/') == NULL) {
+            fn(at->name, at->inode->now.len, fn_arg);
+        }
     }
     clear(&names);
     return 0;
@@ -454,6 +466,7 @@ static const struct hts_disk_ops operations = {.open = op_open,
                                                .pwrite = op_pwrite,
                                                .sync = op_sync,
                                                .rename = op_rename,
+                                               .move_into = op_move_into,
                                                .unlink = op_unlink,
                                                .sync_dir = op_sync_dir,
                                                .list = op_list,

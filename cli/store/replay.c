@@ -84,6 +84,11 @@ int replay_directory(const char *directory, struct replayed *ret)
     if (err == HT_OK) {
         err = replay(&disk, &boot, ret);
     }
+    if (err == HT_OK && boot.meta.loss != HTI_LOSS_NONE) {
+        cli_error("backup: %s: " HTI_LOSS_TEXT
+                  ", so answered writes may be missing",
+                  directory);
+    }
     code = err == HT_OK ? EXIT_OK
                         : cli_fail("backup: %s: %s", directory, explain(err));
     hts_boot_fini(&boot);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/store/raft/core/internal.h"
 #include "tests/sim/raft_internal.h"
 
 static uint64_t hash_of(uint8_t type, const void *data, size_t len)
@@ -177,6 +178,11 @@ static void check_log(struct rsim *sim, struct rsim_member *m, bool led)
         if (k == 0) {
             shadow_cut(m, 0);
         }
+    }
+    /* An only voter leads before its term is on disk, and may lead that term
+     * again after a crash.  Until then it neither sends nor stores entries. */
+    if (hts_core_leads(m->core) && m->core->metas > 0) {
+        return;
     }
     for (uint64_t i = first + m->shadow_count; i <= last; i++) {
         const struct hts_entry *entry = hts_core_entry(m->core, i);

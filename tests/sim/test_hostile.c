@@ -193,6 +193,8 @@ static void up(struct victim *v)
     struct hts_boot boot = {0};
     ht_err err = hts_store_open(&v->disk, FILE_BYTES, false, &boot, &v->store);
 
+    /* A member that a probe has silenced takes part again. */
+    boot.meta.loss = HTI_LOSS_NONE;
     if (err != HT_OK) {
         print_error("seed %llu: it does not start again: %s\n",
                     (unsigned long long)v->seed, hts_disk_error_message(err));
@@ -425,6 +427,10 @@ static void hear_other(struct victim *v, struct hts_wire *wire)
     case HTI_WIRE_READ_ACK:
         wire->u.read.round = near(v, v->round);
         break;
+    case HTI_WIRE_PROBE:
+        /* It is rare, because a member that lacks the entry falls silent. */
+        wire->u.probe.index = chance(v, 20) ? some_index(v) : 0;
+        break;
     case HTI_WIRE_PIECE_ACK:
         wire->u.piece.index =
             chance(v, 4) ? some_index(v) : v->core->snap.index;
@@ -463,7 +469,7 @@ static void hear_friendly(struct victim *v, struct hts_wire *wire)
 static void hear_something(struct victim *v)
 {
     struct hts_wire wire = {
-        .kind = (enum hts_wire_kind)(1 + draw(v, HTI_WIRE_LEAVE)),
+        .kind = (enum hts_wire_kind)(1 + draw(v, HTI_WIRE_LOST)),
         .group = GROUP,
         .from = 2 + draw(v, 3),
         .to = OWN,

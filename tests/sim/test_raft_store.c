@@ -243,6 +243,57 @@ TEST(test_the_old_log_is_deleted_in_steps)
     }
 }
 
+/* ---- files that are set aside ------------------------------------------- */
+
+static bool is_set_aside(const char *file)
+{
+    char name[64];
+    int fd;
+
+    (void)snprintf(name, sizeof(name), "lost-0000000000000001/%s", file);
+    fd = disk.ops->open(disk.arg, name, HTI_DISK_READ);
+    if (fd >= 0) {
+        disk.ops->close(disk.arg, fd);
+    }
+    return fd >= 0;
+}
+
+/* The power fails at each step.  Afterwards the old member is whole, or all its
+ * files are in the folder. */
+TEST(test_setting_aside_deletes_nothing)
+{
+    for (unsigned run = 0; run < 200; run++) {
+        struct hts_load load = {
+            .file_bytes = FILE_BYTES, .renewal.id = 9, .sets_aside = true};
+
+        begin(run);
+        CHECK_OK(open_store(false));
+        CHECK_OK(append(2, 15));
+        take_snapshot(10);
+        close_store();
+        load.disk = disk;
+        sim_disk_die_after(simulated, 1 + run % 40);
+        CHECK(hts_store_renew(&load) == HT_OK || run % 40 < 39);
+        sim_disk_crash(simulated);
+        if (hts_store_exists(&disk) == HT_ENOENT) {
+            CHECK_OK(hts_store_create(&disk, &load.renewal, "n1", FILE_BYTES));
+        }
+        CHECK_OK(open_store(false));
+        if (boot.meta.id == 1) {
+            CHECK(boot.cache.count == 16 && boot.snap.index == 10);
+        } else {
+            CHECK(boot.cache.count == 0 && boot.snap.index == 0 &&
+                  boot.meta.loss == HTI_LOSS_NONE);
+            CHECK(is_set_aside("meta") &&
+                  is_set_aside("log-0000000000000001") &&
+                  is_set_aside(THIRD_FILE) &&
+                  is_set_aside("snap-000000000000000a"));
+        }
+        close_store();
+        end();
+    }
+}
+
 /* ---- term and vote ------------------------------------------------------ */
 
 /* One crash damages one copy, and the next crash the other.  The first must be

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A store with the setting `members`, on real nodes that are killed and lose their volumes."""
+import glob
 import os
 import shutil
 
@@ -14,8 +15,8 @@ THREE = (1, 2, 3)
 class Formed(Store):
     """The nodes n1, n2 and so on.  A start does not wait, because a member is not ready before the others run."""
 
-    def __init__(self, scene):
-        super().__init__(scene, size=0, network=Network(), settings="snapshot_entries = 200\ntrailing_entries = 20\n")
+    def __init__(self, scene, settings=""):
+        super().__init__(scene, size=0, network=Network(), settings="snapshot_entries = 200\ntrailing_entries = 20\n" + settings)
 
     def launch(self, index, members=THREE, *more, dial=None, program=None):
         """With no `members`, the node gets no such setting."""
@@ -175,6 +176,53 @@ def old_directory(scene):
     store.launch(3)
     store.ready(3)
     store.has_voters(*THREE)
+
+
+def newest_log(directory):
+    return max(glob.glob(directory + "/log-0*"))
+
+
+@scenario
+def lost_entries(scene):
+    """A bit flips in a follower's last record.  Only the leader knows that this was no interrupted write."""
+    store = Formed(scene, "election = 20s\n").form()  # Another leader would not know it.
+    leader = store.leader()
+    victim = store.follower()
+    directory = store.directory(victim)
+    store.nodes[leader].run("kv", "put", "last", "the last record")
+    until("the leader knows that all have stored it", lambda: all(
+        row["lag"] == 0 for row in store.nodes[leader].run("raft", "status", "--json").json()["members"]))
+    store.kill(victim)
+    with open(newest_log(directory), "r+b") as log:
+        os.pwrite(log.fileno(), b"T", log.read().rindex(b"the last record"))
+    store.launch(victim)
+    store.nodes[leader].logged("HT-RAFT-LOST")
+    for line in ("HT-RAFT-REPAIRED", "HT-RAFT-LOST", "HT-KV-SET-ASIDE"):
+        store.nodes[victim].logged(line)
+    store.ready(victim)
+    store.has_voters(*THREE)
+    store.same_everywhere()
+    (folder,) = glob.glob(directory + "/lost-*")
+    contains(scene.run("raft", "verify", folder, code=1).err, "has lost entries")
+    contains(scene.run("backup", "--directory", folder, scene.path("backup")).err, "has lost entries")
+
+
+@scenario
+def cut_log_after_a_release(scene):
+    """An earlier release moves on to other files of the log, and leaves the record of the newest file out of date."""
+    store = Formed(scene, "segment_bytes = 64KiB\n")
+    directory, newest = store.directory(1), set()
+    for program in (scene.program, released_program(), scene.program):
+        node = store.launch(1, (), "--kv-bootstrap", program=program)
+        store.ready(1)
+        node.run("kv", "put", "large", "-", stdin=b"x" * 100000)
+        node.stop()
+        scene.run("raft", "verify", directory)
+        newest.add(newest_log(directory))
+    equal(len(newest), 3)
+    os.truncate(newest_log(directory), 8192)
+    contains(scene.run("raft", "verify", directory, code=1).err, "cut short")
+    contains(scene.run("backup", "--directory", directory, scene.path("backup"), code=1).err, "cut short")
 
 
 @scenario

@@ -93,6 +93,9 @@ void hts_member_publish(ht_raft *raft)
 {
     ht_raft_status status;
 
+    if (hts_core_has_lost(raft->core)) {
+        ht_node_set_fault(raft->node, raft->name, HTI_LOSS_TEXT);
+    }
     hts_core_status(raft->core, &status);
     status.fsyncs = atomic_load(&raft->store->fsyncs);
     status.fsync_us = raft->io->busy_us(raft->runner);
@@ -364,6 +367,7 @@ static ht_err load_store(ht_raft *raft, struct hts_boot *ret_boot)
      * fail at the same block of its snapshot. */
     load.thorough = restarts;
     load.renewal = raft->renewal;
+    load.sets_aside = raft->sets_aside;
     (void)snprintf(load.node, sizeof(load.node), "%s",
                    ht_node_name(raft->node));
     return restarts && raft->io->reload != NULL
@@ -466,6 +470,8 @@ static ht_err start(ht_raft *raft, ht_actor *self)
     err = turn_end(raft, now, hts_core_start(raft->core, now));
     if (err == HT_OK) {
         hts_member_publish(raft);
+    }
+    if (err == HT_OK && !hts_core_has_lost(raft->core)) {
         ht_node_set_fault(raft->node, raft->name, NULL);
     }
     return err;

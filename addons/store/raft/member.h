@@ -53,6 +53,7 @@ struct ht_raft {
     bool stopping;
     uint64_t status_us;
     struct hts_meta renewal; /* as in struct hts_load */
+    bool sets_aside;         /* likewise */
     bool (*is_listed)(void *machine, const char *node); /* may be NULL */
 
     pthread_mutex_t lock;

@@ -418,6 +418,7 @@ void hts_raft_renew(ht_raft *raft, bool found)
 {
     if (raft->renewal.id == 0 &&
         hts_raft_draw(raft->node, found, &raft->renewal) == HT_OK) {
+        raft->sets_aside = hts_core_has_lost(raft->core);
         (void)ht_stop(raft->node, ht_self(raft->self), NULL);
     }
 }

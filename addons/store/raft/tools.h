@@ -46,9 +46,10 @@ HT_MUSTUSE ht_err hts_raft_restore(ht_node *node,
 
 /* Only the member's actor may call the next three functions. */
 struct hts_log_state hts_raft_log_state(const ht_raft *raft);
-/* Restarts the member with a new id, and DELETES its log and its snapshots.  If
- * `found` is true, it becomes the only member of a new group.  From this call
- * on, the old member takes no message of its group. */
+/* Restarts the member with a new id, and DELETES its log and its snapshots. The
+ * files of a member that has lost entries are set aside instead (disk/store.h).
+ * If `found` is true, it becomes the only member of a new group.  From this
+ * call on, the old member takes no message of its group. */
 void hts_raft_renew(ht_raft *raft, bool found);
 /* Makes the service refuse to remove the members for which is_listed() is true.
  */

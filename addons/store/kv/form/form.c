@@ -5,6 +5,7 @@
 #include "addons/store/kv/form/form.h"
 
 #include <hardtack/args.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,8 @@ static const Report *describe(struct hts_kv_form *form, struct own_report *own)
                          (kv->store != 0 || kv->revision == 0);
     }
     report->leads = own->status.role == HT_RAFT_LEADER;
+    report->seats_committed = log.is_conf_committed;
+    report->has_lost = log.has_lost;
     report->last_term = log.last_term;
     report->last_index = own->status.last_index;
     hts_kv_trial_describe(&form->trial, ht_now_ms(form->node), report);
@@ -210,6 +213,12 @@ static void take_step(struct hts_kv_form *form, const struct hts_kv_plan *plan)
     case HTI_KV_DISCARD:
         ht_node_log(form->node, HT_LOG_INFO, "HT-KV-BEGUN-AGAIN", "store=%s",
                     member->store);
+        hts_raft_renew(member->raft, false);
+        break;
+    case HTI_KV_SET_ASIDE:
+        ht_node_log(form->node, HT_LOG_WARN, "HT-KV-SET-ASIDE",
+                    "store=%s folder=lost-%016" PRIx64, member->store,
+                    plan->id);
         hts_raft_renew(member->raft, false);
         break;
     case HTI_KV_ADD:

@@ -91,7 +91,8 @@ static struct tally tally_of(const struct hts_kv_view *view, const Report *of)
         const Report *other = report_of(view, seat->node);
 
         tally.voters += seat->voter != 0;
-        if (seat->voter && other != NULL && other->id == seat->id) {
+        if (seat->voter && other != NULL && other->id == seat->id &&
+            !other->has_lost) {
             tally.present++;
             tally.ahead += log_is_newer(other, of);
         } else if (seat->voter && other != NULL && other->id != 0) {
@@ -289,6 +290,32 @@ static bool yield_to_restored(const struct hts_kv_view *view,
     return found;
 }
 
+/* The member keeps its id until the others have committed its removal.  Until
+ * then, its files may be needed for the steps after a lost majority. */
+static bool leave_after_loss(const struct hts_kv_view *view,
+                             struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+
+    if (!self->has_lost) {
+        return false;
+    }
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *other = view->reports[i];
+        const Seat *seat = seat_of(other, self->node);
+
+        if (other->group == self->group && other->leads &&
+            other->seats_committed && log_is_newer(other, self) &&
+            (seat == NULL || seat->id != self->id)) {
+            plan->step = HTI_KV_SET_ASIDE;
+            plan->id = self->id;
+        }
+    }
+    return say(plan, HTI_KV_WAITING,
+               "this member has lost entries, and waits for a leader to "
+               "replace it; if none comes, " LOST_MAJORITY);
+}
+
 static bool yield_to_successor(const struct hts_kv_view *view,
                                struct hts_kv_plan *plan)
 {
@@ -367,6 +394,10 @@ static enum hts_kv_step step_for(const struct hts_kv_view *view,
     const Seat *seat = seat_of(view->self, other->node);
     struct tally tally = tally_of(view, view->self);
 
+    if (other->has_lost) {
+        return seat != NULL && seat->id == other->id ? HTI_KV_REMOVE
+                                                     : HTI_KV_STAY;
+    }
     if (seat == NULL) {
         /* A learner has the group already if the entry that added it was lost
          * with an earlier leader. */
@@ -494,7 +525,7 @@ void hts_kv_plan(const struct hts_kv_view *view, struct hts_kv_plan *ret_plan)
         plan_empty(view, ret_plan);
         return;
     }
-    if (yield_to_restored(view, ret_plan) ||
+    if (yield_to_restored(view, ret_plan) || leave_after_loss(view, ret_plan) ||
         yield_to_successor(view, ret_plan)) {
         return;
     }

@@ -34,11 +34,12 @@ struct hts_kv_view {
 
 enum hts_kv_step {
     HTI_KV_STAY,
-    HTI_KV_CREATE,  /* create a group with this node as its only member */
-    HTI_KV_DISCARD, /* empty the directory, whose group can never finish */
-    HTI_KV_ADD,     /* add plan.node, or promote it, so that it votes */
-    HTI_KV_REMOVE,  /* remove the member whose directory plan.node has lost */
-    HTI_KV_FINISH,  /* let a new or restored group take writes */
+    HTI_KV_CREATE,    /* create a group with this node as its only member */
+    HTI_KV_DISCARD,   /* empty the directory, whose group can never finish */
+    HTI_KV_SET_ASIDE, /* begin anew, and keep the files of the member plan.id */
+    HTI_KV_ADD,       /* add plan.node, or promote it, so that it votes */
+    HTI_KV_REMOVE,    /* remove the member on plan.node, which has lost data */
+    HTI_KV_FINISH,    /* let a new or restored group take writes */
 };
 
 enum hts_kv_standing {
@@ -53,7 +54,8 @@ enum hts_kv_standing {
 struct hts_kv_plan {
     enum hts_kv_step step;
     const char *node; /* it points into the view */
-    bool hears;       /* a peer that is not named may know a store */
+    uint64_t id;
+    bool hears; /* a peer that is not named may know a store */
     enum hts_kv_standing standing;
     char text[512]; /* explains any standing but HTI_KV_READY */
 };

@@ -209,6 +209,9 @@ static ht_err start_alone(struct hts_core *core)
     if (!alone) {
         return HT_OK;
     }
+    if (hts_core_has_lost(core)) { /* libraft would make it the leader */
+        return hts_core_fail(core, HT_ECORRUPT, HTI_LOSS_TEXT);
+    }
     job = hts_job_new(HTI_JOB_META);
     if (job == NULL) {
         return HT_ENOMEM;
@@ -293,6 +296,9 @@ ht_err hts_core_start(struct hts_core *core, struct hts_when now)
     ht_err err = hts_core_event(core, now);
 
     core->last_time_us = core->now.us;
+    if (hts_core_has_lost(core)) {
+        hts_core_say_lost(core, core->node);
+    }
     if (err == HT_OK) {
         err = start_alone(core);
     }
@@ -406,7 +412,8 @@ ht_err hts_core_tick(struct hts_core *core, struct hts_when now)
     if (err == HT_OK) {
         hts_core_elect_tick(core);
     }
-    if (err == HT_OK && core->now.us / 1000 >= raft_timeout(&core->raft)) {
+    if (err == HT_OK && !hts_core_has_lost(core) &&
+        core->now.us / 1000 >= raft_timeout(&core->raft)) {
         err = hts_core_lead_alone(core);
         if (err == HT_OK) {
             err = hts_core_step(core, &event, NULL);
@@ -446,6 +453,9 @@ uint64_t hts_core_deadline(const struct hts_core *core)
     uint64_t deadline = hts_core_elect_deadline(core);
     uint64_t soon = core->now.us + (uint64_t)core->config.heartbeat_ms * 1000;
 
+    if (hts_core_has_lost(core)) {
+        return soon; /* libraft's timeout has passed, and stays so */
+    }
     if ((core->round || hts_core_xfer_busy(core) || core->intake.from != 0 ||
          core->change.kind != HTI_CHANGE_NONE ||
          core->taking_not_before_us > core->now.us) &&

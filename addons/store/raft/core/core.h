@@ -144,6 +144,9 @@ HT_MUSTUSE ht_err hts_core_snapshot(struct hts_core *core,
 const char *hts_core_refusal(const struct hts_core *core);
 /* Whether a member is on that node. */
 bool hts_core_from_member(const struct hts_core *core, const char *node);
+/* Whether this member has lost entries that it had acknowledged.  It then takes
+ * no part in its group any more. */
+bool hts_core_has_lost(const struct hts_core *core);
 bool hts_core_leads(const struct hts_core *core);
 /* "" if no leader is known.  Valid until the next event. */
 const char *hts_core_leader(const struct hts_core *core, uint64_t *ret_id);
@@ -152,9 +155,11 @@ const char *hts_core_leader(const struct hts_core *core, uint64_t *ret_id);
 void hts_core_status(const struct hts_core *core, ht_raft_status *ret_status);
 
 struct hts_log_state {
-    uint64_t last_term; /* of the last entry */
-    bool has_commands;  /* there is a command among the entries in memory */
-    bool restoring;     /* the state machine is reading a snapshot */
+    uint64_t last_term;     /* of the last entry */
+    bool has_commands;      /* there is a command among the entries in memory */
+    bool restoring;         /* the state machine is reading a snapshot */
+    bool has_lost;          /* as hts_core_has_lost() */
+    bool is_conf_committed; /* the latest configuration is committed */
 };
 struct hts_log_state hts_core_log_state(const struct hts_core *core);
 

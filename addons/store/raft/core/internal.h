@@ -141,6 +141,7 @@ struct hts_heard {
     uint64_t us;         /* when it last sent something */
     uint64_t sent_first; /* the first of the entries last sent to it */
     bool full;           /* it last reported that its disk is full */
+    bool has_lost; /* it has lost entries, and counts as silent (loss.c) */
 };
 
 struct hts_core {
@@ -404,6 +405,24 @@ void hts_core_change_applied(struct hts_core *core, uint64_t index);
  * remove it, and by which the leader tells a member that it was removed. */
 void hts_core_asked_to_remove(struct hts_core *core, const char *node);
 void hts_core_was_removed(struct hts_core *core);
+
+/* ---- loss.c -------------------------------------------------------------- */
+
+/* Asks a member whether it still has the entry that it has acknowledged. */
+void hts_core_probe(struct hts_core *core,
+                    const char *node,
+                    uint64_t id,
+                    uint64_t index);
+ht_err hts_core_recv_probe(struct hts_core *core,
+                           const char *node,
+                           const struct hts_wire *wire);
+void hts_core_recv_lost(struct hts_core *core, const char *node, uint64_t id);
+/* Handles every message to a member that has lost entries. */
+void hts_core_answer_lost(struct hts_core *core,
+                          const char *node,
+                          const struct hts_wire *wire);
+/* Logs that the member on that node has lost entries. */
+void hts_core_say_lost(struct hts_core *core, const char *node);
 
 /* elect.c */
 void hts_core_elect_tick(struct hts_core *core);

@@ -317,13 +317,15 @@ static ht_err recv_append_result(struct hts_core *core,
     if (!hts_core_is(core, RAFT_LEADER)) {
         return HT_OK;
     }
-    /* A delayed refusal, older than what the member has acknowledged since:
-     * libraft would move the member's index back, and fail an assertion. */
+    /* The refusal contradicts what the member has acknowledged: libraft would
+     * move the member's index back, and fail an assertion.  A probe shows
+     * whether it was only delayed (loss.c). */
     if (wire->u.append_result.rejected > 0 &&
         wire->term <= core->raft.current_term &&
         raft_match_index(&core->raft, wire->from, &match) == 0 &&
         (wire->u.append_result.rejected <= match ||
          wire->u.append_result.last_index < match)) {
+        hts_core_probe(core, node, wire->from, match);
         return HT_OK;
     }
     for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {
@@ -481,6 +483,10 @@ recv_read(struct hts_core *core, const char *node, const struct hts_wire *wire)
 static ht_err
 dispatch(struct hts_core *core, const char *node, const struct hts_wire *wire)
 {
+    if (hts_core_has_lost(core)) {
+        hts_core_answer_lost(core, node, wire);
+        return HT_OK;
+    }
     switch (wire->kind) {
     case HTI_WIRE_APPEND:
         return recv_append(core, node, wire);
@@ -512,6 +518,11 @@ dispatch(struct hts_core *core, const char *node, const struct hts_wire *wire)
         return HT_OK;
     case HTI_WIRE_LEAVE:
         hts_core_asked_to_remove(core, node);
+        return HT_OK;
+    case HTI_WIRE_PROBE:
+        return hts_core_recv_probe(core, node, wire);
+    case HTI_WIRE_LOST:
+        hts_core_recv_lost(core, node, wire->from);
         return HT_OK;
     }
     return HT_OK;
@@ -582,9 +593,8 @@ static void note_heard(struct hts_core *core, uint64_t id)
         }
     }
     if (core->heard[at].id != id) {
-        core->heard[at].full = false;
+        core->heard[at] = (struct hts_heard){.id = id};
     }
-    core->heard[at].id = id;
     core->heard[at].us = core->now.us;
 }
 

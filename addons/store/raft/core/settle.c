@@ -114,7 +114,7 @@ static void tell_member(struct hts_core *core)
     if (hts_core_is(core, RAFT_LEADER)) {
         core->removed = false;
     }
-    member = !core->removed &&
+    member = !core->removed && !hts_core_has_lost(core) &&
              hts_conf_by_id(&core->raft.configuration, core->meta.id) != NULL;
     if (member != core->member_told) {
         core->member_told = member;

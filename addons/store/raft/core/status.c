@@ -21,7 +21,8 @@ const char *hts_core_leader(const struct hts_core *core, uint64_t *ret_id)
         return core->node;
     case RAFT_FOLLOWER:
         if (raft->follower_state.current_leader.id == 0 ||
-            raft->follower_state.current_leader.address == NULL) {
+            raft->follower_state.current_leader.address == NULL ||
+            hts_core_has_lost(core)) {
             return "";
         }
         *ret_id = raft->follower_state.current_leader.id;
@@ -82,7 +83,9 @@ struct hts_log_state hts_core_log_state(const struct hts_core *core)
 {
     struct hts_log_state state = {
         .last_term = hts_core_term_at(core, hts_core_index(core)),
-        .restoring = core->restoring || core->raft.snapshot.installing};
+        .restoring = core->restoring || core->raft.snapshot.installing,
+        .has_lost = hts_core_has_lost(core),
+        .is_conf_committed = core->raft.configuration_uncommitted_index == 0};
 
     for (size_t i = 0; i < core->cache.count && !state.has_commands; i++) {
         state.has_commands =
@@ -96,6 +99,7 @@ bool hts_core_hears(const struct hts_core *core, uint64_t id)
 {
     for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {
         if (core->heard[i].id == id && core->heard[i].us != 0 &&
+            !core->heard[i].has_lost &&
             core->now.us - core->heard[i].us <=
                 (uint64_t)core->config.election_ms * 1000) {
             return true;
@@ -145,7 +149,8 @@ void hts_core_status(const struct hts_core *core, ht_raft_status *ret_status)
     status->id = core->meta.id;
     status->role = core->role != 0 ? core->role : HT_RAFT_FOLLOWER;
     status->member = self != NULL;
-    status->voter = self != NULL && self->role == RAFT_VOTER;
+    status->voter =
+        self != NULL && self->role == RAFT_VOTER && !hts_core_has_lost(core);
     status->removed = core->removed;
     status->term = core->raft.current_term;
     status->first_index = hts_core_first(core);

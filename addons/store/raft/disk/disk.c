@@ -237,6 +237,24 @@ static int disk_rename(void *arg, const char *from, const char *to)
     return renameat(dir->fd, from, dir->fd, to) == 0 ? 0 : -errno;
 }
 
+static int disk_move_into(void *arg, const char *name, const char *folder)
+{
+    const struct directory *dir = arg;
+    int fd, err;
+
+    if (mkdirat(dir->fd, folder, 0700) != 0 && errno != EEXIST) {
+        return -errno;
+    }
+    fd = openat(dir->fd, folder,
+                O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0) {
+        return -errno;
+    }
+    err = renameat(dir->fd, name, fd, name) == 0 && fsync(fd) == 0 ? 0 : -errno;
+    (void)close(fd);
+    return err;
+}
+
 static int disk_unlink(void *arg, const char *name)
 {
     const struct directory *dir = arg;
@@ -322,6 +340,7 @@ static const struct hts_disk_ops disk_ops = {
     .pwrite = disk_pwrite,
     .sync = disk_sync,
     .rename = disk_rename,
+    .move_into = disk_move_into,
     .unlink = disk_unlink,
     .sync_dir = disk_sync_dir,
     .list = disk_list,

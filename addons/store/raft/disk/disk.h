@@ -28,6 +28,9 @@ struct hts_disk_ops {
     int (*pwrite)(void *arg, int fd, const void *buf, size_t len, uint64_t at);
     int (*sync)(void *arg, int fd);
     int (*rename)(void *arg, const char *from, const char *to);
+    /* Moves a file into a subdirectory, which it creates if necessary and
+     * syncs.  list() does not show the files in there. */
+    int (*move_into)(void *arg, const char *name, const char *folder);
     int (*unlink)(void *arg, const char *name);
     int (*sync_dir)(void *arg);
     int (*list)(void *arg,

@@ -5,6 +5,7 @@
 #include "addons/store/raft/disk/meta.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "addons/store/raft/format/bytes.h"
 
@@ -15,9 +16,10 @@
 #define SLOT_BYTES_V1 64
 /* Distance of the slots, so that no disk sector contains both. */
 #define SLOT_SPACE 4096
-/* A note is a checksum and two numbers.  It lies outside the sector of the
- * first slot, but in the same block, so that it needs no free space. */
+/* A note is a checksum and two numbers.  The notes lie in the block of the
+ * first slot, so that they need no free space. */
 #define NOTE_BYTES  20
+#define LOSS_NOTE   128
 #define NEWEST_NOTE 512
 #define FILE_NAME   "meta"
 #define NEW_NAME    "meta-new"
@@ -107,7 +109,9 @@ ht_err hts_meta_read(const struct hts_disk *disk, struct hts_meta *ret_meta)
 {
     uint8_t slots[2][SLOT_BYTES] = {{0}};
     struct hts_meta meta[2] = {{0}};
+    uint64_t loss[2];
     bool good[2];
+    int err;
     int fd = disk->ops->open(disk->arg, FILE_NAME, HTI_DISK_READ);
 
     if (fd < 0) {
@@ -123,13 +127,18 @@ ht_err hts_meta_read(const struct hts_disk *disk, struct hts_meta *ret_meta)
         }
         good[i] = decode(slots[i], (size_t)got, &meta[i]);
     }
+    err = read_note(disk, fd, LOSS_NOTE, loss);
     disk->ops->close(disk->arg, fd);
+    if (err != 0) {
+        return hts_disk_err(err);
+    }
     if (!good[0] && !good[1]) {
         return refuse(slots[0], slots[1]);
     }
     /* The first slot is written first, so if both are valid it is the newer
      * one. */
     *ret_meta = good[0] ? meta[0] : meta[1];
+    ret_meta->loss = (enum hts_loss)MIN(loss[0], HTI_LOSS_SET_ASIDE);
     return HT_OK;
 }
 
@@ -142,6 +151,9 @@ static int write_slots(const struct hts_disk *disk,
     int err = 0;
 
     encode(slot, meta);
+    if (meta->loss != HTI_LOSS_NONE) {
+        err = write_note(disk, fd, LOSS_NOTE, (uint64_t[]){meta->loss, 0});
+    }
     for (uint64_t i = 0; err == 0 && i < 2; i++) {
         err = disk->ops->pwrite(disk->arg, fd, slot, sizeof(slot),
                                 i * SLOT_SPACE);

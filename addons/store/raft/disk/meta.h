@@ -16,6 +16,15 @@
 #include "addons/store/raft/disk/disk.h"
 #include "addons/store/raft/format/bytes.h"
 
+/* Whether the member has lost entries that it had acknowledged (core/loss.c).
+ * The value is stored, and never goes back. */
+enum hts_loss {
+    HTI_LOSS_NONE,
+    HTI_LOSS_CONFIRMED,
+    HTI_LOSS_SET_ASIDE, /* its files are being moved into a folder */
+};
+#define HTI_LOSS_TEXT "the member has lost entries that it had acknowledged"
+
 struct hts_meta {
     uint64_t id;    /* the member's; never 0 */
     uint64_t group; /* random, chosen at bootstrap; 0: in no group yet */
@@ -25,6 +34,7 @@ struct hts_meta {
      * the group know it.  Zeros: it is not known yet, or the file has version
      * 1, which has none (migrate.h). */
     uint8_t secret[HTI_SECRET_BYTES];
+    enum hts_loss loss; /* it is kept in a note */
 };
 
 /* HT_ENOENT: there is no file.  HT_ECORRUPT: it is damaged, or has a newer

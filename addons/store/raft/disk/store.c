@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* store.c - creates and opens the directory of a Raft member, and carries out
+/* store.c - opens the directory of a Raft member, and carries out
  * each kind of disk job.  A job is an operation on the member's files, such as
  * an append to the log.  store.h describes the jobs. */
 #include "addons/store/raft/disk/store.h"
@@ -68,115 +68,6 @@ ht_err hts_store_conf(const struct hts_cache *cache,
         }
     }
     return len > 0 ? hts_conf_decode(data, len, ret_conf) : HT_ENOENT;
-}
-
-/* This file is created first and removed last: while it exists, the directory
- * contains an unfinished member. */
-#define CREATING "creating"
-
-static ht_err mark_creating(const struct hts_disk *disk)
-{
-    int fd = disk->ops->open(disk->arg, CREATING, HTI_DISK_CREATE);
-
-    if (fd < 0) {
-        return hts_disk_err(fd);
-    }
-    disk->ops->close(disk->arg, fd);
-    return hts_disk_err(disk->ops->sync_dir(disk->arg));
-}
-
-ht_err hts_store_create(const struct hts_disk *disk,
-                        const struct hts_meta *who,
-                        const char *node_name,
-                        uint32_t file_bytes)
-{
-    struct hts_meta meta = *who;
-    struct hts_log_found found;
-    struct hts_entry *entry = NULL;
-    struct hts_log *log = NULL;
-    size_t written = 0;
-    ht_err err = mark_creating(disk);
-
-    if (err == HT_OK && who->group != 0) {
-        meta.term = 1;
-        entry = hts_conf_first_entry(who->id, node_name);
-        err = entry != NULL ? HT_OK : HT_ENOMEM;
-        if (err == HT_OK) {
-            err = hts_log_open(disk, file_bytes, false, NULL, &found, &log);
-        }
-        if (err == HT_OK) {
-            err = hts_log_append(log, 1, &entry, 1, &written);
-        }
-        if (err == HT_OK) {
-            err = hts_log_sync(log);
-        }
-        hts_log_free(log);
-        hts_entry_unref(entry);
-    }
-    if (err == HT_OK) {
-        err = hts_meta_create(disk, &meta);
-    }
-    if (err == HT_OK) {
-        err = hts_disk_err(disk->ops->unlink(disk->arg, CREATING));
-    }
-    return err == HT_OK ? hts_disk_err(disk->ops->sync_dir(disk->arg)) : err;
-}
-
-struct looking {
-    bool meta;
-    bool creating;
-    bool other;
-    char names[8][32]; /* files that an unfinished creation may have left */
-    size_t count;
-};
-
-static void look(const char *name, uint64_t size, void *arg)
-{
-    struct looking *looking = arg;
-
-    (void)size;
-    if (strcmp(name, CREATING) == 0) {
-        looking->creating = true;
-        return;
-    }
-    if (strcmp(name, "lock") == 0) {
-        return;
-    }
-    looking->meta |= strcmp(name, "meta") == 0;
-    looking->other |=
-        strncmp(name, "log-", 4) == 0 || strncmp(name, "snap-", 5) == 0;
-    if (looking->count < 8 && strlen(name) < 32 &&
-        (strncmp(name, "log-", 4) == 0 || strncmp(name, "meta", 4) == 0 ||
-         strncmp(name, "snap-", 5) == 0)) {
-        (void)snprintf(looking->names[looking->count++], 32, "%s", name);
-    }
-}
-
-ht_err hts_store_exists(const struct hts_disk *disk)
-{
-    struct looking looking = {0};
-    int err = disk->ops->list(disk->arg, look, &looking);
-
-    while (err == 0 && looking.creating && looking.count > 0) {
-        for (size_t i = 0; i < looking.count && err == 0; i++) {
-            err = disk->ops->unlink(disk->arg, looking.names[i]);
-        }
-        looking = (struct looking){0};
-        err = err == 0 ? disk->ops->list(disk->arg, look, &looking) : err;
-    }
-    if (err != 0) {
-        return hts_disk_err(err);
-    }
-    if (looking.creating) {
-        return HT_ENOENT;
-    }
-    if (looking.meta) {
-        return HT_OK;
-    }
-    if (looking.other) {
-        return hts_disk_fail(HT_ECORRUPT, "meta: missing, but there is a log");
-    }
-    return HT_ENOENT;
 }
 
 /* Checks what libraft assumes about its own disk. */
@@ -346,27 +237,13 @@ static ht_err check_snapshot(const struct hts_disk *disk,
                                     : err;
 }
 
-/* After a crash in here, the directory has the old member, none, or the new. */
-static ht_err renew(const struct hts_load *load)
-{
-    ht_err err = mark_creating(&load->disk);
-
-    if (err != HT_OK) {
-        return err;
-    }
-    err = hts_store_exists(&load->disk);
-    return err == HT_ENOENT ? hts_store_create(&load->disk, &load->renewal,
-                                               load->node, load->file_bytes)
-                            : err;
-}
-
 ht_err hts_store_load(const struct hts_load *load,
                       struct hts_boot *ret_boot,
                       struct hts_store **ret_store)
 {
     uint64_t index = 0;
     char name[32];
-    ht_err err = load->renewal.id != 0 ? renew(load) : HT_OK;
+    ht_err err = load->renewal.id != 0 ? hts_store_renew(load) : HT_OK;
 
     if (err != HT_OK) {
         return err;

@@ -118,7 +118,8 @@ HT_MUSTUSE ht_err hts_store_create(const struct hts_disk *disk,
                                    uint32_t file_bytes);
 /* Returns HT_OK if the directory contains a member, HT_ENOENT if it is empty,
  * and HT_ECORRUPT if it contains something else.  It first removes the files
- * that a crash during hts_store_create() has left. */
+ * that a crash during hts_store_create() has left, and moves those of a member
+ * that is being set aside. */
 HT_MUSTUSE ht_err hts_store_exists(const struct hts_disk *disk);
 /* Reads and checks everything but the snapshot's data, and repairs it unless
  * read_only.  If a file has another version, nothing is written.  HT_ENOENT:
@@ -141,7 +142,13 @@ struct hts_load {
      * anew by hts_store_create() with these two arguments. */
     struct hts_meta renewal;
     char node[HTI_NODE_NAME_BYTES_MAX + 1];
+    /* The renewal deletes nothing, and moves the files into the folder "lost-"
+     * and the old id. */
+    bool sets_aside;
 };
+/* Carries out load->renewal.  After a crash in here, the directory has the old
+ * member, none, or the new one. */
+HT_MUSTUSE ht_err hts_store_renew(const struct hts_load *load);
 /* Checks the snapshot's data, and then does what hts_store_open() does. */
 HT_MUSTUSE ht_err hts_store_load(const struct hts_load *load,
                                  struct hts_boot *ret_boot,

@@ -148,12 +148,17 @@ void hts_wire_encode(struct hti_bytes *buf, const struct hts_wire *wire)
     case HTI_WIRE_PIECE_ACK:
         encode_piece(buf, wire);
         break;
+    case HTI_WIRE_PROBE:
+        hti_put_u64(buf, wire->u.probe.index);
+        hti_put_u64(buf, wire->u.probe.term);
+        break;
     case HTI_WIRE_HELLO:
         hti_bytes_put(buf, wire->u.hello.secret, HTI_SECRET_BYTES);
         break;
     case HTI_WIRE_HELLO_ACK:
     case HTI_WIRE_REMOVED:
     case HTI_WIRE_LEAVE:
+    case HTI_WIRE_LOST:
         break;
     }
 }
@@ -280,12 +285,17 @@ static bool decode_body(struct hti_cursor *buf, struct hts_wire *wire)
     case HTI_WIRE_PIECE:
     case HTI_WIRE_PIECE_ACK:
         return decode_piece(buf, wire);
+    case HTI_WIRE_PROBE:
+        wire->u.probe.index = hti_get_u64(buf);
+        wire->u.probe.term = hti_get_u64(buf);
+        return true;
     case HTI_WIRE_HELLO:
         take_bytes(buf, wire->u.hello.secret, HTI_SECRET_BYTES);
         return true;
     case HTI_WIRE_HELLO_ACK:
     case HTI_WIRE_REMOVED:
     case HTI_WIRE_LEAVE:
+    case HTI_WIRE_LOST:
         return true;
     }
     return false;
@@ -299,7 +309,7 @@ ht_err hts_wire_decode(ht_bytes bytes, struct hts_wire *ret_wire)
     uint8_t kind = hti_get_u8(&buf);
 
     if (buf.failed || version != HTI_WIRE_VERSION || kind < HTI_WIRE_APPEND ||
-        kind > HTI_WIRE_LEAVE) {
+        kind > HTI_WIRE_LOST) {
         return HT_EPROTO;
     }
     wire.kind = (enum hts_wire_kind)kind;

@@ -14,8 +14,8 @@
  *
  * The fields of the message's kind follow, and all numbers are little-endian.
  * The messages of libraft, the Raft library, are encoded field by field.  There
- * are additional messages for reads, for the chunks of a snapshot, and for
- * admitting new members.
+ * are additional messages for reads, for the chunks of a snapshot, for
+ * admitting new members, and for members that have lost entries.
  *
  * hts_wire_decode() is safe for any input, and returns only well-formed
  * messages: their lengths fit, their lists of members are valid, and the terms
@@ -47,6 +47,9 @@ enum hts_wire_kind {
     HTI_WIRE_HELLO_ACK, /* the answer is in from and group */
     HTI_WIRE_REMOVED,   /* you were removed from the group */
     HTI_WIRE_LEAVE,     /* please remove me from the group */
+    /* Releases before 0.5.0 drop the next two as unreadable. */
+    HTI_WIRE_PROBE, /* do you still have this entry, which you acknowledged? */
+    HTI_WIRE_LOST,  /* I have lost entries, and take no part any more */
 };
 
 struct hts_wire {
@@ -89,6 +92,10 @@ struct hts_wire {
             uint64_t last_index;
             uint64_t last_term;
         } timeout_now;
+        struct {
+            uint64_t index;
+            uint64_t term; /* 0: the leader does not know it any more */
+        } probe;
         struct {
             uint64_t round;
         } read;

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* create.c - creates the files of a new Raft member, and clears a directory for
+ * one.  A crash may interrupt both at any step, and the next start completes or
+ * undoes them.  store.h declares the functions. */
+#include <stdio.h>
+#include <string.h>
+
+#include "addons/store/raft/disk/store.h"
+
+/* This file is created first and removed last: while it exists, the directory
+ * contains an unfinished member. */
+#define CREATING "creating"
+
+static ht_err mark_creating(const struct hts_disk *disk)
+{
+    int fd = disk->ops->open(disk->arg, CREATING, HTI_DISK_CREATE);
+
+    if (fd < 0) {
+        return hts_disk_err(fd);
+    }
+    disk->ops->close(disk->arg, fd);
+    return hts_disk_err(disk->ops->sync_dir(disk->arg));
+}
+
+ht_err hts_store_create(const struct hts_disk *disk,
+                        const struct hts_meta *who,
+                        const char *node_name,
+                        uint32_t file_bytes)
+{
+    struct hts_meta meta = *who;
+    struct hts_log_found found;
+    struct hts_entry *entry = NULL;
+    struct hts_log *log = NULL;
+    size_t written = 0;
+    ht_err err = mark_creating(disk);
+
+    if (err == HT_OK && who->group != 0) {
+        meta.term = 1;
+        entry = hts_conf_first_entry(who->id, node_name);
+        err = entry != NULL ? HT_OK : HT_ENOMEM;
+        if (err == HT_OK) {
+            err = hts_log_open(disk, file_bytes, false, NULL, &found, &log);
+        }
+        if (err == HT_OK) {
+            err = hts_log_append(log, 1, &entry, 1, &written);
+        }
+        if (err == HT_OK) {
+            err = hts_log_sync(log);
+        }
+        hts_log_free(log);
+        hts_entry_unref(entry);
+    }
+    if (err == HT_OK) {
+        err = hts_meta_create(disk, &meta);
+    }
+    if (err == HT_OK) {
+        err = hts_disk_err(disk->ops->unlink(disk->arg, CREATING));
+    }
+    return err == HT_OK ? hts_disk_err(disk->ops->sync_dir(disk->arg)) : err;
+}
+
+struct moving {
+    const struct hts_disk *disk;
+    char folder[32];
+    int err;
+};
+
+static void move_data(const char *name, uint64_t size, void *arg)
+{
+    struct moving *moving = arg;
+    const struct hts_disk *disk = moving->disk;
+
+    (void)size;
+    if (moving->err == 0 &&
+        (strncmp(name, "log-", 4) == 0 || strncmp(name, "snap-", 5) == 0)) {
+        moving->err = disk->ops->move_into(disk->arg, name, moving->folder);
+    }
+}
+
+/* The metadata file goes last, because it tells the next start to go on.
+ * Returns HT_ENOENT when the directory has no member any more. */
+static ht_err set_aside(const struct hts_disk *disk, uint64_t id)
+{
+    struct moving moving = {.disk = disk};
+    int err;
+
+    hts_disk_name(moving.folder, "lost-", id);
+    err = disk->ops->list(disk->arg, move_data, &moving);
+    if (err == 0) {
+        err = moving.err != 0 ? moving.err : disk->ops->sync_dir(disk->arg);
+    }
+    if (err == 0) {
+        err = disk->ops->move_into(disk->arg, "meta", moving.folder);
+    }
+    if (err == 0) {
+        err = disk->ops->sync_dir(disk->arg);
+    }
+    /* No failure may look like an empty directory. */
+    return err == 0
+               ? HT_ENOENT
+               : hts_disk_err(err == -ENOENT || err == -ENOTDIR ? -EIO : err);
+}
+
+struct looking {
+    bool meta;
+    bool creating;
+    bool other;
+    char names[8][32]; /* files that an unfinished creation may have left */
+    size_t count;
+};
+
+static void look(const char *name, uint64_t size, void *arg)
+{
+    struct looking *looking = arg;
+
+    (void)size;
+    if (strcmp(name, CREATING) == 0) {
+        looking->creating = true;
+        return;
+    }
+    if (strcmp(name, "lock") == 0) {
+        return;
+    }
+    looking->meta |= strcmp(name, "meta") == 0;
+    looking->other |=
+        strncmp(name, "log-", 4) == 0 || strncmp(name, "snap-", 5) == 0;
+    if (looking->count < 8 && strlen(name) < 32 &&
+        (strncmp(name, "log-", 4) == 0 || strncmp(name, "meta", 4) == 0 ||
+         strncmp(name, "snap-", 5) == 0)) {
+        (void)snprintf(looking->names[looking->count++], 32, "%s", name);
+    }
+}
+
+ht_err hts_store_exists(const struct hts_disk *disk)
+{
+    struct looking looking = {0};
+    struct hts_meta meta;
+    int err = disk->ops->list(disk->arg, look, &looking);
+
+    while (err == 0 && looking.creating && looking.count > 0) {
+        for (size_t i = 0; i < looking.count && err == 0; i++) {
+            err = disk->ops->unlink(disk->arg, looking.names[i]);
+        }
+        looking = (struct looking){0};
+        err = err == 0 ? disk->ops->list(disk->arg, look, &looking) : err;
+    }
+    if (err != 0) {
+        return hts_disk_err(err);
+    }
+    if (looking.creating) {
+        return HT_ENOENT;
+    }
+    if (looking.meta) {
+        return hts_meta_read(disk, &meta) == HT_OK &&
+                       meta.loss == HTI_LOSS_SET_ASIDE
+                   ? set_aside(disk, meta.id)
+                   : HT_OK;
+    }
+    if (looking.other) {
+        return hts_disk_fail(HT_ECORRUPT, "meta: missing, but there is a log");
+    }
+    return HT_ENOENT;
+}
+
+/* From here on, hts_store_exists() moves the member's files away. */
+static ht_err mark_set_aside(const struct hts_disk *disk)
+{
+    struct hts_meta meta;
+    uint64_t fsyncs = 0;
+    ht_err err = hts_meta_read(disk, &meta);
+
+    if (err != HT_OK) {
+        return err == HT_ENOENT ? HT_OK : err; /* an earlier try has moved it */
+    }
+    meta.loss = HTI_LOSS_SET_ASIDE;
+    return hts_meta_write(disk, &meta, &fsyncs);
+}
+
+ht_err hts_store_renew(const struct hts_load *load)
+{
+    ht_err err = load->sets_aside ? mark_set_aside(&load->disk)
+                                  : mark_creating(&load->disk);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    err = hts_store_exists(&load->disk);
+    return err == HT_ENOENT ? hts_store_create(&load->disk, &load->renewal,
+                                               load->node, load->file_bytes)
+                            : err;
+}
