@@ -309,6 +309,21 @@ def full_disk(scene, placement):
     drill.finish(may_fail=STORAGE_IS_FULL)
 
 
+def full_disk_of_the_leader(scene, placement):
+    """Another member takes over, so no call fails and no cast is dropped."""
+    drill = on_small_disks(scene, placement)
+    leader = drill.leader()
+
+    def is_full():
+        fill_up(leader.root + "/var/lib/hardtack")
+        equal(put_large_value(drill).err, "")
+        return "HT-RAFT-FULL" in leader.log()
+    until("the leader's disk is full", is_full)
+    drill.work()
+    os.unlink(leader.root + "/var/lib/hardtack/filler")
+    drill.finish()
+
+
 def more_log_than_disk(scene, placement):
     """A small store is written until its log would have filled the disks.  That needs no operator."""
     drill = on_small_disks(scene, placement)
@@ -390,7 +405,7 @@ def release_that_crashes(scene, placement):
 SCENARIOS = {drill.__name__: drill for drill in (
     lost_volume, lost_volume_by_hand, lost_volume_and_restart, lost_majority, restore_of_the_store, restore_of_the_tables,
     restore_of_the_tables_under_hosts, restore_of_both, restore_of_a_pair_that_fits, move_and_back,
-    full_disk, more_log_than_disk, new_cookie,
+    full_disk, full_disk_of_the_leader, more_log_than_disk, new_cookie,
     release_that_fails, release_that_crashes)}
 # With "postgres", half of the ledgers are in the store, and posts go both ways between the two storages.
 PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subprocess"))

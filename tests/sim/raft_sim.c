@@ -135,7 +135,10 @@ static void __attribute__((format(printf, 4, 0))) say(void *arg,
     (void)level;
     (void)vsnprintf(text, sizeof(text), format, args);
     sim_note(&m->sim->base, "%u %s %s", m->number, id, text);
-    if (strcmp(id, "HT-RAFT-CONFLICT") == 0) {
+    /* No member loses entries here, and no snapshot is damaged. */
+    if (strcmp(id, "HT-RAFT-CONFLICT") == 0 ||
+        strcmp(id, "HT-RAFT-LOST") == 0 ||
+        (strcmp(id, "HT-RAFT-DAMAGED") == 0 && !sim_disk_died(m->drive.disk))) {
         rsim_breach(m->sim, "%u: %s", m->number, text);
     }
 }

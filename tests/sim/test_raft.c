@@ -5,14 +5,25 @@
  */
 #include "tests/lib/check.h"
 
+#include "addons/store/raft/budget.h"
 #include "tests/sim/raft_sim.h"
 #include "tests/sim/sim.h"
 
 #define FAULTS_MS 20000
 
+/* No new snapshot comes to the rescue of a transfer that is stuck. */
+static void make_snapshots_rare(struct hts_core_config *config)
+{
+    config->snapshot_after_entries = HTI_SNAPSHOT_AFTER_ENTRIES;
+    config->log_bytes_max = 0;
+}
+
 static bool run_seed(uint64_t seed, bool trace, uint64_t *ret_signature)
 {
-    struct rsim_options options = {.seed = seed, .trace = trace};
+    struct rsim_options options = {
+        .seed = seed,
+        .trace = trace,
+        .configure = seed % 3 == 0 ? make_snapshots_rare : NULL};
     struct rsim *sim = rsim_new(&options);
     bool good = rsim_run(sim, FAULTS_MS);
 
