@@ -157,7 +157,7 @@ spec:
             httpGet:
               path: /readyz?strict
               port: 8080
-            # Evictions ignore minReadySeconds, and so do many releases of Kubernetes in a
+            # Evictions ignore minReadySeconds, and so do older releases of Kubernetes in a
             # rollout of a Parallel StatefulSet.  Both wait for this delay.
             initialDelaySeconds: 35
           livenessProbe:
