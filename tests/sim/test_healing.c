@@ -501,6 +501,8 @@ TEST(test_a_leader_with_a_full_disk_hands_over)
 {
     for (uint64_t seed = 1; seed <= 3; seed++) {
         begin(seed, false);
+        /* With a slow follower, the lead moves before a write is committed. */
+        ht_sim_slow_disk(run.sim, run.other, seed == 1 ? 0 : 100);
         ht_sim_fill_disk(run.sim, run.leader, true);
         write_values(8);
         CHECK(status_of(run.leader).role == HT_RAFT_FOLLOWER);
