@@ -234,7 +234,7 @@ HT_API const char *ht_raft_group(const ht_raft *raft);
  *                  result is valid until this callback returns.
  *   HT_ECANCELLED  The command was not applied, and never will be.
  *   HT_EUNKNOWN    The command may have been applied.  This member cannot tell,
- *                  because it received a snapshot in place of the entry.
+ *                  because its disk is full, or a snapshot replaced the entry.
  *   HT_ECLOSED     The member has stopped.  The command may still be applied.
  */
 typedef void (*ht_raft_done_fn)(void *arg,
@@ -253,7 +253,7 @@ typedef void (*ht_raft_done_fn)(void *arg,
  *
  *   HT_ENOTLEADER  This member is not the leader; see ht_raft_leader().
  *   HT_EBUSY       pending_max proposals are already waiting.
- *   HT_ENOSPC      The disk of the leader, or of a majority, is full.
+ *   HT_ENOSPC      No majority of the members has room on its disks.
  *   HT_ETOOBIG     The command is longer than command_bytes_max.
  */
 HT_API HT_MUSTUSE ht_err ht_raft_propose(ht_raft *raft,
