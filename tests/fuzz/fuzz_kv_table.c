@@ -3,10 +3,12 @@
  * It applies them or loads the store again, and ends each read exactly once.
  *
  * Input: rows.  Each has a byte of flags, four numbers of one byte, a byte of
- * length, and so many bytes.
+ * length, and so many bytes.  The input is also read as a claim.
  */
+#include <string.h>
 #include <sys/param.h>
 
+#include "addons/store/kv/table/claim.h"
 #include "addons/store/kv/table/log.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -65,8 +67,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                  .snapshot_after_bytes = 256};
     struct hts_kv_member member;
     struct hts_table_log log;
+    const struct hts_table_claim claim =
+        hts_table_claim_read((ht_bytes){data, size});
     int reads = 0;
 
+    require(memchr(claim.rival, 0, sizeof(claim.rival)) != NULL);
     require(hts_kv_member_init(&member, &config) == HT_OK);
     hts_table_log_init(&log, &member, &config);
     for (size_t at = 0; size - at >= BYTES_AT;) {
