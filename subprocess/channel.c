@@ -111,18 +111,55 @@ void ht_process_warn(ht_node *node, uint64_t process, const char *line)
     struct hti_relay *relay = relay_of(node, process);
 
     if (relay != NULL) {
-        size_t used = strlen(relay->warnings);
+        pthread_mutex_t *lock = &((struct hti_family *)node->parent_arg)->lock;
+        size_t used;
 
+        pthread_mutex_lock(lock);
+        used = strlen(relay->warnings);
         if (line != NULL && used + strlen(line) + 1 < HTI_WARNINGS_BYTES) {
             (void)stpcpy(stpcpy(relay->warnings + used, line), "\n");
         }
+        pthread_mutex_unlock(lock);
         hti_relay_unref(relay);
     }
 }
 
-const char *hti_relay_warnings(const struct hti_relay *relay)
+void hti_relay_warnings(const struct hti_relay *relay,
+                        char lines[HTI_WARNINGS_BYTES])
 {
-    return relay->warnings;
+    pthread_mutex_lock(&relay->lineage->family->lock);
+    (void)stpcpy(lines, relay->warnings);
+    pthread_mutex_unlock(&relay->lineage->family->lock);
+}
+
+void ht_process_progress(ht_node *node, uint64_t process, uint64_t count)
+{
+    struct hti_relay *relay = relay_of(node, process);
+
+    if (relay != NULL) {
+        relay->checked = count;
+        relay->has_progress = true;
+        hti_relay_unref(relay);
+    }
+}
+
+bool hti_relay_take_progress(struct hti_relay *relay, uint64_t *ret_count)
+{
+    bool has_progress = atomic_exchange(&relay->has_progress, false);
+
+    *ret_count = relay->checked;
+    return has_progress;
+}
+
+bool ht_process_is_trial(ht_node *node, uint64_t process)
+{
+    struct hti_relay *relay = relay_of(node, process);
+    bool is_trial = relay == NULL || relay->is_trial;
+
+    if (relay != NULL) {
+        hti_relay_unref(relay);
+    }
+    return is_trial;
 }
 
 void ht_process_fail(ht_node *node, uint64_t process, const char *why)

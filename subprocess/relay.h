@@ -46,6 +46,8 @@ struct hti_relay_ops {
      * closed the connection, which it does when it ends.  With any other error,
      * the process must be killed, and why says what it has done wrong. */
     void (*broken)(void *arg, ht_err err, const char *why);
+    /* The add-ons have agreed to a process of hti_relay_try(). */
+    void (*passed)(void *arg);
 };
 
 /* How a process has ended. */
@@ -93,9 +95,13 @@ void hti_lineage_carried(struct hti_lineage *lineage,
  * the probation, or the restart after a crash in it, is over. */
 void hti_lineage_unload(struct hti_lineage *lineage);
 
-#define HTI_WARNINGS_BYTES 2048
-/* Returns the lines of ht_process_warn() for a process that was promoted. */
-const char *hti_relay_warnings(const struct hti_relay *relay);
+#define HTI_WARNINGS_BYTES 32768
+/* Copies the lines of ht_process_warn(). */
+void hti_relay_warnings(const struct hti_relay *relay,
+                        char lines[HTI_WARNINGS_BYTES]);
+/* Returns whether ht_process_progress() was called since the last call of this
+ * function, and gets its latest count. */
+bool hti_relay_take_progress(struct hti_relay *relay, uint64_t *ret_count);
 
 /* Promotes a process that is ready.  ops->promoted() follows when the add-ons
  * have agreed and the carried actors are restored, which may be before this
@@ -107,6 +113,9 @@ void hti_relay_fall_back(struct hti_relay *relay);
 /* Works like hti_relay_promote(), but ops->broken() also follows if an actor
  * cannot be saved, or has no place in the new process. */
 void hti_relay_promote_strictly(struct hti_relay *relay);
+/* Lets the add-ons check a process that is ready, but never promotes it.
+ * ops->passed() follows when they have agreed. */
+void hti_relay_try(struct hti_relay *relay);
 /* Retires a process without a successor, so that ops->drained() will be called.
  * It keeps its names until it ends. */
 void hti_relay_retire(struct hti_relay *relay);

@@ -32,7 +32,7 @@ struct node {
 
 static struct subprocesses {
     struct cli cli;
-    bool all, strict;
+    bool all, strict, check;
     struct node *nodes; /* the first is the one that we are connected to */
     size_t count, room;
     bool lacks_memory;
@@ -44,7 +44,7 @@ static struct subprocesses {
 static ht_err ask(struct subprocesses *in,
                   const struct node *node,
                   const char *method,
-                  const char *code,
+                  uint64_t ticket,
                   ProtobufCMessage **ret_out,
                   char reason[CLIENT_REASON_MAX])
 {
@@ -57,7 +57,9 @@ static ht_err ask(struct subprocesses *in,
     ht_err err;
 
     request.name = (char *)(in->cli.count > 0 ? in->cli.arguments[0] : "");
-    request.code = (char *)code;
+    request.code = (char *)node->code;
+    request.takes_progress = true;
+    request.ticket = ticket;
     ms += node->list != NULL ? node->list->subprocesses[0]->change_ms : 0;
     ms = ms < INT32_MAX ? ms : INT32_MAX;
     err = node == in->nodes
@@ -91,7 +93,7 @@ static int list_node(struct subprocesses *in, struct node *node)
 {
     char reason[CLIENT_REASON_MAX];
     ProtobufCMessage *out = NULL;
-    ht_err err = ask(in, node, "List", "", &out, reason);
+    ht_err err = ask(in, node, "List", 0, &out, reason);
 
     node->list = (void *)out;
     if (out != NULL && node->list->n_subprocesses == 0) {
@@ -317,6 +319,10 @@ static void tell(struct subprocesses *in,
         }
     } else if (in->results == NULL && node->list == NULL) {
         say("%s: skipped, since it has no subprocess %s\n", node->name, name);
+    } else if (in->results == NULL && in->check) {
+        say("%s: the code " SHORT
+            " of %s passes the check; nothing was changed\n",
+            node->name, reply->code, name);
     } else if (in->results == NULL && strcmp(result, "restarted") == 0) {
         say("%s: restarted %s, whose file " SHORT " is unchanged", node->name,
             name, reply->code);
@@ -331,8 +337,35 @@ static void tell(struct subprocesses *in,
     for (const char *line = reply->warnings; *line != '\0';) {
         size_t len = strcspn(line, "\n");
 
-        cli_error("%s on %s: warning: %.*s", name, node->name, (int)len, line);
+        cli_error("%s on %s: %s%.*s", name, node->name,
+                  hti_begins(line, "refused: ") ? "" : "warning: ", (int)len,
+                  line);
         line += len + (line[len] != '\0');
+    }
+}
+
+/* A change that checks many states answers with its progress, and each such
+ * answer begins the wait anew. */
+static ht_err follow(struct subprocesses *in,
+                     const struct node *node,
+                     const char *method,
+                     ProtobufCMessage **ret_out,
+                     char reason[CLIENT_REASON_MAX])
+{
+    for (uint64_t ticket = 0;; method = "Await") {
+        ProtobufCMessage *out = NULL;
+        ht_err err = ask(in, node, method, ticket, &out, reason);
+        const Hardtack__Admin__ChangeReply *reply = (const void *)out;
+
+        if (err != HT_OK || reply->ticket == 0) {
+            *ret_out = out;
+            return err;
+        }
+        ticket = reply->ticket;
+        cli_error("%s on %s: still checking, after %llu stored states",
+                  in->cli.arguments[0], node->name,
+                  (unsigned long long)reply->checked);
+        protobuf_c_message_free_unpacked(out, NULL);
     }
 }
 
@@ -347,15 +380,18 @@ static int change(struct subprocesses *in,
     const Hardtack__Admin__ChangeReply *reply = &failure;
     char reason[CLIENT_REASON_MAX], text[CLIENT_REASON_MAX + 100];
     ProtobufCMessage *out = NULL;
-    ht_err err = ask(in, node, method, node->code, &out, reason);
+    ht_err err = follow(in, node, method, &out, reason);
     bool has_failed;
 
     if (err == HT_OK) {
         reply = (const void *)out;
-    } else if (err == HT_ENOVARIANT && in->strict) {
+    } else if (err == HT_ENOVARIANT && (in->strict || in->check)) {
+        snprintf(
+            text, sizeof(text),
+            "--%s needs a node of release 0.5.0 or later; nothing was changed",
+            in->check ? "check" : "strict");
         failure.error = (char *)ht_errname(err);
-        failure.reason = (char *)"--strict needs a node of release 0.5.0 or "
-                                 "later; nothing was changed";
+        failure.reason = text;
     } else {
         snprintf(text, sizeof(text), "%s%s", reason,
                  err == HT_EDENIED || result == NULL
@@ -436,19 +472,29 @@ static int upgrade(struct subprocesses *in)
     return code;
 }
 
-/* A node that fails does not hold up the others, since the code that they run
- * is the bad one. */
-static int rollback(struct subprocesses *in)
+static int
+change_each(struct subprocesses *in, const char *method, const char *result)
 {
     int code = EXIT_OK;
 
     for (struct node *node = in->nodes; node < in->nodes + in->count; node++) {
-        if (node->list != NULL &&
-            change(in, node, "Rollback", "rolled back") != EXIT_OK) {
+        if (node->list != NULL && change(in, node, method, result) != EXIT_OK) {
             code = EXIT_FAILED;
         }
     }
     return code;
+}
+
+/* A node that fails does not hold up the others, since the code that they run
+ * is the bad one. */
+static int rollback(struct subprocesses *in)
+{
+    return change_each(in, "Rollback", "rolled back");
+}
+
+static int try_upgrade(struct subprocesses *in)
+{
+    return change_each(in, "Try", "checked");
 }
 
 static int run_change(struct subprocesses *in,
@@ -471,7 +517,8 @@ static int run_change(struct subprocesses *in,
 
 static int run_upgrade(void *in)
 {
-    return run_change(in, upgrade);
+    return run_change(in, ((struct subprocesses *)in)->check ? try_upgrade
+                                                             : upgrade);
 }
 
 static int run_rollback(void *in)
@@ -505,6 +552,11 @@ static const ht_setting upgrade_options[] = {
      CLI_OPTION(BOOL, subprocesses, strict),
      .help = "Fail and keep the old process if an actor that should be carried "
              "cannot be."},
+    {.name = "check",
+     CLI_OPTION(BOOL, subprocesses, check),
+     .help = "Only print the warnings and refusals that the new code would get "
+             "for its stored types.  The code is started and ended, and gets "
+             "no message."},
     {.name = NULL}};
 
 #define COMMON .check = check_name, .in = &given, .timeout_ms = 5000, .most = 1

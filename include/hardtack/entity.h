@@ -143,8 +143,8 @@ typedef struct ht_entity_migration {
     const struct ProtobufCMessageDescriptor *old;
     /* Sets the new fields of `state`, as after ht_entity_change().  `old` is
      * valid until it returns.  After an error or ht_actor_fail(), the entity's
-     * calls fail, and its stored state stays as it was.  It may run again for
-     * the same entity if the result could not be stored. */
+     * calls fail, and its stored state stays as it was.  It may run more than
+     * once for the same entity, as new code first tries it on copies. */
     ht_err (*run)(ht_actor *self, const void *old, void *state);
     uint64_t reserved[4]; /* must be zero */
 } ht_entity_migration;

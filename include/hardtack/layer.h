@@ -374,9 +374,24 @@ HT_API void ht_process_forbid_rollback(ht_node *node, uint64_t process);
 /**
  * In the parent, adds a line to the warnings with which an upgrade to this
  * process is answered.  Only the add-on that delays the process's promotion
- * with ht_process_hold() may call it.  Lines beyond 2 KiB in all are dropped.
+ * with ht_process_hold() may call it.  Lines beyond 32 KiB in all are dropped.
  */
 HT_API void ht_process_warn(ht_node *node, uint64_t process, const char *line);
+/**
+ * In the parent, reports that the add-on which delays the process's promotion
+ * is still at work, and has checked `count` stored states so far.  The time
+ * limit of the upgrade begins anew, so the add-on needs a limit of its own.
+ * Any thread may call this function.
+ */
+HT_API void
+ht_process_progress(ht_node *node, uint64_t process, uint64_t count);
+/**
+ * In the parent, returns whether a ready process belongs to `hardtack upgrade
+ * --check`.  Such a process ends instead of being promoted, so an add-on must
+ * store nothing for it.  It also returns true if the process is gone.  Any
+ * thread may call this function.
+ */
+HT_API bool ht_process_is_trial(ht_node *node, uint64_t process);
 /**
  * In the parent, has a process killed, for example because its record is
  * invalid.  `why` is copied, and becomes the reason.

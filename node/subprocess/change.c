@@ -97,6 +97,26 @@ static void finish(struct hti_subprocess *sub,
     }
 }
 
+/* The answer has the hash of the file, and not that of the running code. */
+static void finish_check(struct hti_subprocess *sub,
+                         const struct hti_version *version)
+{
+    hti_subprocesses_answer(sub, &sub->change, HT_OK, "", version->hash, NULL);
+    sub->change.call.id = 0;
+    sub->change.caller_is_away = false;
+    finish(sub, HT_OK, "", NULL);
+}
+
+void hti_change_passed(struct hti_process *candidate)
+{
+    struct hti_subprocess *sub = candidate->of;
+
+    hti_relay_warnings(candidate->relay, sub->change.warnings);
+    hti_process_dismiss(candidate);
+    sub->candidate = NULL;
+    finish_check(sub, candidate->version);
+}
+
 /* The new code has not served. */
 static void fail(struct hti_subprocess *sub,
                  ht_err err,
@@ -307,8 +327,9 @@ void hti_change_promoted(struct hti_process *candidate, bool may_roll_back)
         return;
     }
     note_carried(sub, &change->carried);
-    (void)snprintf(change->warnings, sizeof(change->warnings), "%s",
-                   hti_relay_warnings(candidate->relay));
+    if (candidate->relay != NULL) {
+        hti_relay_warnings(candidate->relay, change->warnings);
+    }
     replace_present(sub, candidate->version, may_roll_back);
     hti_backoff_init(&sub->backoff, sub->backoff.min_ms, sub->backoff.max_ms);
     if (change->kind == HTI_CHANGE_ROLLBACK) {
@@ -427,10 +448,7 @@ static void use_reading(struct hti_subprocess *sub, struct hti_reading *reading)
     if (reading->err != HT_OK) {
         fail(sub, reading->err, reading->why, NULL);
     } else if (sub->change.kind == HTI_CHANGE_CHECK) {
-        hti_subprocesses_answer(sub, &sub->change, HT_OK, "", version->hash,
-                                NULL);
-        sub->change.call.id = 0;
-        finish(sub, HT_OK, "", NULL);
+        finish_check(sub, version);
     } else {
         warn_if_not_kept(sub, version);
         start_candidate(sub, reading->version);
@@ -473,7 +491,8 @@ static void begin_reading(struct hti_subprocess *sub)
                                  : ht_block(sub->manager->self, read_file,
                                             on_read, reading_free, reading);
 
-    if (sub->change.kind != HTI_CHANGE_CHECK) {
+    if (sub->change.kind != HTI_CHANGE_CHECK &&
+        sub->change.kind != HTI_CHANGE_TRIAL) {
         sub->spec_is_new = false;
         sub->read_stamp = hti_stamp_of(hti_spec_path(sub->spec));
     }

@@ -19,6 +19,7 @@
 #define HTI_NODE_SUBPROCESS_MANAGER_H
 
 #include "base/data/backoff.h"
+#include "base/data/bytes.h"
 #include "node/server/server.h"
 #include "node/subprocess/crash.h"
 #include "node/subprocess/spawn.h"
@@ -57,6 +58,7 @@ enum {
     HTI_NEWS_DRAINED = 8,
     HTI_NEWS_CLOSED = 16,
     HTI_NEWS_BROKEN = 32,
+    HTI_NEWS_PASSED = 64,
 };
 
 struct hti_process {
@@ -111,6 +113,7 @@ enum hti_change_kind {
     HTI_CHANGE_UPGRADE,
     HTI_CHANGE_ROLLBACK,
     HTI_CHANGE_CHECK, /* the file is only read */
+    HTI_CHANGE_TRIAL, /* the candidate is checked, and never promoted */
 };
 enum hti_change_stage {
     HTI_CHANGE_NONE,
@@ -137,6 +140,11 @@ struct hti_change {
     struct hti_crash crash; /* for HTI_CHANGE_ROLLS_BACK */
     struct hti_carry_report carried;
     char warnings[HTI_WARNINGS_BYTES];
+    /* While the add-ons report progress, a caller that takes it is answered at
+     * report_ms, and comes back with the ticket.  Both are 0 for other callers.
+     */
+    uint64_t ticket, report_ms;
+    bool caller_is_away;
 };
 
 struct hti_subprocess {
@@ -157,6 +165,11 @@ struct hti_subprocess {
     struct hti_process *restarting; /* it starts, with the present version */
     struct hti_process *candidate;  /* it starts, for the change */
     struct hti_change change;
+    uint64_t tickets; /* that were given out */
+    /* The packed ChangeReply of a change that has ended while its caller was
+     * away, and that change's ticket. */
+    struct hti_bytes late_reply;
+    uint64_t late_ticket;
 
     struct hti_backoff backoff, backoff_after_message;
     uint64_t restart_at_ms, down_ms;
@@ -276,6 +289,8 @@ void hti_change_tick(struct hti_subprocess *sub, uint64_t passed_ms);
 void hti_change_promoted(struct hti_process *candidate, bool may_roll_back);
 void hti_change_not_started(struct hti_subprocess *sub,
                             const struct hti_crash *crash);
+/* The candidate of a trial has passed. */
+void hti_change_passed(struct hti_process *candidate);
 /* Returns whether a crash of this process is followed by a rollback. */
 bool hti_change_would_roll_back(const struct hti_process *process);
 /* The serving process has crashed. */
@@ -289,12 +304,15 @@ void hti_version_unref(struct hti_version *version);
 
 ht_err hti_subprocesses_serve(ht_actor *self, const ht_msg *msg, ht_call call);
 /* Answers the call of a change.  crash may be NULL. */
-void hti_subprocesses_answer(const struct hti_subprocess *sub,
+void hti_subprocesses_answer(struct hti_subprocess *sub,
                              const struct hti_change *change,
                              ht_err err,
                              const char *why,
                              const char *code,
                              const struct hti_crash *crash);
+
+/* Tells the caller of the change now and then how many states were checked. */
+void hti_subprocesses_report(struct hti_subprocess *sub, uint64_t checked);
 
 /* ---- metrics.c ---------------------------------------------------------- */
 

@@ -204,6 +204,11 @@ static void on_promoted(void *process, bool may_roll_back)
          HTI_NEWS_PROMOTED | (may_roll_back ? 0 : HTI_NEWS_NO_ROLLBACK));
 }
 
+static void on_passed(void *process)
+{
+    post(process, HTI_NEWS_PASSED);
+}
+
 static void on_drained(void *process)
 {
     post(process, HTI_NEWS_DRAINED);
@@ -232,6 +237,9 @@ void hti_process_take_news(struct hti_process *process)
     }
     if (process->relay == NULL) {
         return; /* it has ended */
+    }
+    if ((news & HTI_NEWS_PASSED) != 0 && process == process->of->candidate) {
+        hti_change_passed(process);
     }
     if ((news & HTI_NEWS_DRAINED) != 0) {
         hti_process_stop(process);
@@ -349,6 +357,19 @@ static void (*find_remedy(struct hti_process *process))(struct hti_process *)
                : NULL;
 }
 
+static void take_progress(struct hti_process *process)
+{
+    uint64_t checked;
+
+    if (process->state == HTI_PROCESS_AWAITS_PROMOTION &&
+        hti_relay_take_progress(process->relay, &checked)) {
+        process->waited_ms = 0;
+        if (process == process->of->candidate) {
+            hti_subprocesses_report(process->of, checked);
+        }
+    }
+}
+
 void hti_process_tick(struct hti_process *process, uint64_t passed_ms)
 {
     void (*remedy)(struct hti_process *);
@@ -356,6 +377,7 @@ void hti_process_tick(struct hti_process *process, uint64_t passed_ms)
     if (process->is_killed) {
         return;
     }
+    take_progress(process);
     process->waited_ms += passed_ms;
     process->silent_ms += process->joined != 0 ? passed_ms : 0;
     process->dying_ms += process->dying_ms != 0 ? passed_ms : 0;
@@ -417,6 +439,10 @@ static void end_relay(struct hti_process *process, bool crashed)
     if (crashed) {
         (void)snprintf(reason, sizeof(reason), "%s" HTI_CRASHED_WITH "%s",
                        process->of->name, crash->why);
+    }
+    if (process == process->of->candidate &&
+        process->of->change.kind == HTI_CHANGE_TRIAL) {
+        hti_relay_warnings(process->relay, process->of->change.warnings);
     }
     hti_relay_end(process->relay, &end);
     process->relay = NULL;
@@ -508,7 +534,8 @@ static ht_err attach(struct hti_process *process, int fd)
     static const struct hti_relay_ops ops = {.ready = on_ready,
                                              .promoted = on_promoted,
                                              .drained = on_drained,
-                                             .broken = on_broken};
+                                             .broken = on_broken,
+                                             .passed = on_passed};
     struct hti_bytes birth = {0};
     ht_err err = HT_ENOMEM;
 

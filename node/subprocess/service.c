@@ -12,6 +12,10 @@
 #include "node/subprocess/manager.h"
 #include "proto/admin/admin.pb-c.h"
 
+/* The first report of progress comes soon, and the later ones are rarer. */
+#define FIRST_REPORT_MS 2000
+#define REPORT_MS       5000
+
 /* The message borrows the texts. */
 static void fill_crash(Hardtack__Admin__Crash *out,
                        const struct hti_crash *crash)
@@ -30,7 +34,21 @@ static void fill_crash(Hardtack__Admin__Crash *out,
     out->backtrace = (char *)crash->backtrace;
 }
 
-void hti_subprocesses_answer(const struct hti_subprocess *sub,
+static void keep_reply(struct hti_subprocess *sub,
+                       const ProtobufCMessage *reply)
+{
+    uint8_t *packed;
+
+    hti_bytes_fini(&sub->late_reply);
+    packed = hti_bytes_add(&sub->late_reply,
+                           protobuf_c_message_get_packed_size(reply));
+    sub->late_ticket = packed != NULL ? sub->change.ticket : 0;
+    if (packed != NULL) {
+        (void)protobuf_c_message_pack(reply, packed);
+    }
+}
+
+void hti_subprocesses_answer(struct hti_subprocess *sub,
                              const struct hti_change *change,
                              ht_err err,
                              const char *why,
@@ -40,7 +58,7 @@ void hti_subprocesses_answer(const struct hti_subprocess *sub,
     Hardtack__Admin__ChangeReply out = HARDTACK__ADMIN__CHANGE_REPLY__INIT;
     Hardtack__Admin__Crash crash_out = HARDTACK__ADMIN__CRASH__INIT;
 
-    if (change->call.id == 0) {
+    if (change->call.id == 0 && !change->caller_is_away) {
         return;
     }
     hti_admin_set_result(&out.error, &out.reason, err, why);
@@ -55,7 +73,49 @@ void hti_subprocesses_answer(const struct hti_subprocess *sub,
         fill_crash(&crash_out, crash);
         out.crash = &crash_out;
     }
-    hti_admin_send(sub->manager->self, change->call, &out);
+    if (change->caller_is_away) {
+        keep_reply(sub, &out.base);
+    } else {
+        hti_admin_send(sub->manager->self, change->call, &out);
+    }
+}
+
+/* ---- progress ----------------------------------------------------------- */
+
+void hti_subprocesses_report(struct hti_subprocess *sub, uint64_t checked)
+{
+    Hardtack__Admin__ChangeReply out = HARDTACK__ADMIN__CHANGE_REPLY__INIT;
+    struct hti_change *change = &sub->change;
+    uint64_t now_ms = ht_now_ms(sub->manager->node);
+
+    if (change->ticket != 0 && !change->caller_is_away &&
+        now_ms >= change->report_ms) {
+        out.ticket = change->ticket;
+        out.checked = checked;
+        hti_admin_send(sub->manager->self, change->call, &out);
+        change->caller_is_away = true;
+        change->report_ms = now_ms + REPORT_MS;
+    }
+}
+
+static void await(struct hti_subprocess *sub, uint64_t ticket, ht_call call)
+{
+    Hardtack__Admin__ChangeReply *late =
+        ticket != 0 && ticket == sub->late_ticket
+            ? hardtack__admin__change_reply__unpack(NULL, sub->late_reply.len,
+                                                    sub->late_reply.data)
+            : NULL;
+
+    if (sub->change.caller_is_away && ticket == sub->change.ticket) {
+        sub->change.caller_is_away = false;
+        sub->change.call = call;
+    } else if (late != NULL) {
+        hti_admin_send(sub->manager->self, call, late);
+    } else {
+        (void)ht_reply_error(sub->manager->self, call, HT_EFAILED,
+                             "the result of the change is no longer known");
+    }
+    hardtack__admin__change_reply__free_unpacked(late, NULL);
 }
 
 /* ---- List --------------------------------------------------------------- */
@@ -67,7 +127,8 @@ static const char *state_of(const struct hti_subprocess *sub)
     if (sub->serving == NULL) {
         return sub->present == NULL ? "starting" : "restarting";
     }
-    if (change->stage == HTI_CHANGE_NONE || change->kind == HTI_CHANGE_CHECK) {
+    if (change->stage == HTI_CHANGE_NONE || change->kind == HTI_CHANGE_CHECK ||
+        change->kind == HTI_CHANGE_TRIAL) {
         return "running";
     }
     return change->stage == HTI_CHANGE_ON_PROBATION ? "probation" : "upgrading";
@@ -148,6 +209,25 @@ static void list(struct hti_manager *manager, const char *name, ht_call call)
 
 /* ---- the handler -------------------------------------------------------- */
 
+static void begin(struct hti_subprocess *sub,
+                  const char *method,
+                  const Hardtack__Admin__SubprocessRequest *in,
+                  ht_call call)
+{
+    hti_change_begin(sub,
+                     hti_begins(method, "Upgrade")     ? HTI_CHANGE_UPGRADE
+                     : strcmp(method, "Rollback") == 0 ? HTI_CHANGE_ROLLBACK
+                     : strcmp(method, "Try") == 0      ? HTI_CHANGE_TRIAL
+                                                       : HTI_CHANGE_CHECK,
+                     in->code, strcmp(method, "UpgradeStrictly") == 0, call,
+                     NULL);
+    /* A change that was refused has had its answer already. */
+    if (in->takes_progress && sub->change.call.id == call.id) {
+        sub->change.ticket = ++sub->tickets;
+        sub->change.report_ms = ht_now_ms(sub->manager->node) + FIRST_REPORT_MS;
+    }
+}
+
 static void change(struct hti_manager *manager,
                    const char *method,
                    const Hardtack__Admin__SubprocessRequest *in,
@@ -163,13 +243,10 @@ static void change(struct hti_manager *manager,
         hti_admin_set_result(&out.error, &out.reason, HT_ENOENT,
                              "there is no such subprocess");
         hti_admin_send(manager->self, call, &out);
+    } else if (strcmp(method, "Await") == 0) {
+        await(sub, in->ticket, call);
     } else {
-        hti_change_begin(sub,
-                         hti_begins(method, "Upgrade")     ? HTI_CHANGE_UPGRADE
-                         : strcmp(method, "Rollback") == 0 ? HTI_CHANGE_ROLLBACK
-                                                           : HTI_CHANGE_CHECK,
-                         in->code, strcmp(method, "UpgradeStrictly") == 0, call,
-                         NULL);
+        begin(sub, method, in, call);
     }
 }
 

@@ -193,6 +193,9 @@ static void promote_if_ready(struct hti_process *process)
         process->state = HTI_PROCESS_AWAITS_PROMOTION;
         if (process->of->change.kind == HTI_CHANGE_ROLLBACK) {
             hti_relay_fall_back(process->relay);
+        } else if (process->of->change.kind == HTI_CHANGE_TRIAL &&
+                   process == process->of->candidate) {
+            hti_relay_try(process->relay);
         } else if (process->of->change.is_strict &&
                    process == process->of->candidate) {
             hti_relay_promote_strictly(process->relay);
@@ -212,7 +215,12 @@ void hti_subprocess_advance(struct hti_subprocess *sub)
     if (sub->stops) {
         return;
     }
-    if (sub->candidate != NULL && sub->candidate->state != HTI_PROCESS_STARTS) {
+    /* A trial never serves, so it must not hold up a restart. */
+    if (sub->change.kind == HTI_CHANGE_TRIAL) {
+        promote_if_ready(sub->candidate);
+    }
+    if (sub->change.kind != HTI_CHANGE_TRIAL && sub->candidate != NULL &&
+        sub->candidate->state != HTI_PROCESS_STARTS) {
         if (sub->restarting != NULL) {
             hti_process_dismiss(sub->restarting);
         } else {
@@ -366,6 +374,7 @@ void hti_subprocess_free(struct hti_subprocess *sub)
     for (size_t i = 0; i < HTI_CRASHES_KEPT; i++) {
         free(sub->crashes[i]);
     }
+    hti_bytes_fini(&sub->late_reply);
     free(sub->spec);
     free(sub);
 }

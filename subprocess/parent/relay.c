@@ -109,6 +109,12 @@ void hti_relay_promote_strictly(struct hti_relay *relay)
     hti_relay_promote(relay);
 }
 
+void hti_relay_try(struct hti_relay *relay)
+{
+    relay->is_trial = true;
+    hti_relay_promote(relay);
+}
+
 void hti_relay_retire(struct hti_relay *relay)
 {
     relay->wants_retirement = true;
@@ -162,7 +168,12 @@ static void advance(struct hti_relay *relay)
         relay->phase = HTI_RELAY_PREPARING;
         announce(relay, (ht_process_event){.kind = HT_PROCESS_READY});
     }
-    if (may_be_promoted(relay) && hti_cargo_advance(relay)) {
+    if (may_be_promoted(relay) && relay->is_trial && !relay->told_passed) {
+        relay->told_passed = true;
+        relay->config.ops->passed(relay->config.arg);
+    }
+    if (may_be_promoted(relay) && !relay->is_trial &&
+        hti_cargo_advance(relay)) {
         promote(relay);
     }
     if (relay->phase == HTI_RELAY_RETIRED) {

@@ -99,15 +99,18 @@ struct hti_relay {
     _Atomic bool poked; /* a letter to the agent is under way */
     _Atomic bool wants_promotion, wants_retirement, forbids_rollback;
     _Atomic int holds;
-    char warnings[HTI_WARNINGS_BYTES]; /* written only while it is held */
-    _Atomic bool is_fallback;          /* hti_relay_fall_back() */
-    _Atomic bool wants_all;            /* hti_relay_promote_strictly() */
-    _Atomic bool carries;              /* it has spawned a carried actor */
-    _Atomic bool expects; /* actors of its start wait for their states */
+    char warnings[HTI_WARNINGS_BYTES]; /* (family) */
+    _Atomic uint64_t checked; /* ht_process_progress() writes these two */
+    _Atomic bool has_progress;
+    _Atomic bool is_trial;    /* hti_relay_try() */
+    _Atomic bool is_fallback; /* hti_relay_fall_back() */
+    _Atomic bool wants_all;   /* hti_relay_promote_strictly() */
+    _Atomic bool carries;     /* it has spawned a carried actor */
+    _Atomic bool expects;     /* actors of its start wait for their states */
 
     /* (relay) */
     enum hti_relay_phase phase;
-    bool said_ready, told_broken;
+    bool said_ready, told_broken, told_passed;
     uint32_t level; /* its HTI_RECORDS_LEVEL, once it is ready */
     uint64_t retired_ms;
     uint32_t last_generation;

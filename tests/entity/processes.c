@@ -199,6 +199,23 @@ static void fail(ht_node *node, uint64_t number, const char *why)
     }
 }
 
+static void progress(ht_node *node, uint64_t number, uint64_t count)
+{
+    struct process *p = find(node, number);
+
+    (void)count;
+    if (p != NULL && p->stage == READY) {
+        p->since_ms = sim_now(world.sim);
+    }
+}
+
+static bool is_trial(ht_node *node, uint64_t number)
+{
+    (void)node;
+    (void)number;
+    return false;
+}
+
 static const struct hte_process_ops of_agent = {
     .send = send_up, .ref_out = same_ref, .ref_in = same_ref};
 const struct hte_process_ops processes_ops = {.send = send_down,
@@ -209,7 +226,9 @@ const struct hte_process_ops processes_ops = {.send = send_down,
                                               .forbid_rollback =
                                                   forbid_rollback,
                                               .warn = warn,
-                                              .fail = fail};
+                                              .fail = fail,
+                                              .progress = progress,
+                                              .is_trial = is_trial};
 
 /* ---- the life of a process ----------------------------------------------- */
 

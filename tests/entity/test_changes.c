@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes of a stored type: the verdicts against real decoding, refusals, and
  * migrations under faults. */
-#include "addons/entity/form/compare.h"
+#include "addons/entity/data/review.h"
+#include "addons/entity/placement/placement.h"
 #include "tests/entity/fixture.h"
 
 /* ---- every pair of types ------------------------------------------------- */
@@ -382,7 +383,84 @@ TEST(test_a_host_with_code_that_would_misread_takes_no_shards)
     CHECK(last->page.last == 7);
 }
 
-TEST(test_a_migration_that_fails_stores_nothing)
+static const char *refusal(void)
+{
+    const char *text =
+        hte_refusal_of(hte_type_find(world.nodes[0].manager, "diary"));
+
+    return text != NULL ? text : "";
+}
+
+static ht_err list_error;
+
+static void list_both(void *storage,
+                      ht_actor *self,
+                      const char *type,
+                      const char *after,
+                      uint32_t limit,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    const ht_entity_record found[] = {{.id = hte_id_of(A)},
+                                      {.id = hte_id_of(B)}};
+
+    (void)storage;
+    (void)self;
+    (void)type;
+    CHECK(after[0] == '\0' && limit >= 2);
+    done(arg, list_error, found, list_error == HT_OK ? 2 : 0);
+}
+
+static void start_with_storage(bool isolated)
+{
+    static ht_entity_storage storage;
+
+    storage = way_storage;
+    storage.list = list_both;
+    list_error = HT_OK;
+    prepare(1);
+    world.isolated = isolated;
+    world.type.storage = &storage;
+    world_start();
+}
+
+/* A review that began with a list of the records would never end here. */
+TEST(test_a_refused_host_first_reads_the_offender_again)
+{
+    start_with_storage(false);
+    CHECK_OK(CALL(0, DEED(.entry = 8), B));
+    world.type.state = &diary__page__descriptor;
+    restart(0);
+    world_run(30000);
+    CHECK(strstr(refusal(), B " stores") != NULL);
+    list_error = HT_EIO;
+    world_run(30000);
+    CHECK(strstr(refusal(), B " stores") != NULL);
+    CHECK(hte_type_find(world.nodes[0].manager, "diary")->changes->own.form ==
+          NULL);
+}
+
+/* A simulated candidate has five seconds, unless its check makes progress. */
+TEST(test_an_upgrade_fails_if_the_states_cannot_be_read_for_a_minute)
+{
+    start_with_storage(true);
+    CHECK_OK(CALL(0, DEED(.entry = 7), A));
+    list_error = HT_EIO;
+    world.type.state = &diary__page__descriptor;
+    processes_upgrade(0, (struct world_code){0});
+    world.type.state = &diary__book__descriptor;
+    world_run(55000);
+    CHECK(world.failure[0] == '\0');
+    world_run(10000);
+    CHECK(strstr(world.failure, "no progress for a minute") != NULL);
+    CHECK(world.upgrades == 0);
+    /* A harmless change reads nothing. */
+    processes_upgrade(0, (struct world_code){.version = 1});
+    world_run(4000);
+    CHECK(world.upgrades == 1);
+}
+
+TEST(test_a_host_whose_migration_always_fails_leaves_the_way_back)
 {
     start(1);
     CHECK_OK(CALL(0, DEED(.entry = 7), A));
@@ -390,8 +468,33 @@ TEST(test_a_migration_that_fails_stores_nothing)
     world.type.migration = &migration;
     outcome = HT_EARGS;
     restart(0);
+    CHECK(CALL(0, READ, A, .timeout_ms = 30000) == HT_EEXPIRED);
+    CHECK(strstr(refusal(), "such as " A ": the migration to version 2") !=
+          NULL);
+    world.type.version = 0;
+    world.type.migration = NULL;
+    restart(0);
+    CHECK_OK(CALL(0, READ, A, .timeout_ms = 30000));
+    CHECK(last->page.count == 1);
+}
+
+TEST(test_a_migration_that_fails_or_is_only_tried_stores_nothing)
+{
+    Book *book;
+
+    start(1);
+    CHECK_OK(CALL(0, DEED(.entry = 7), A));
+    world.type.version = 2;
+    world.type.migration = &migration;
+    outcome = HT_OK;
+    restart(0);
+    CHECK_OK(CALL(0, READ, B, .timeout_ms = 30000));
+    outcome = HT_EARGS;
     CHECK(CALL(0, READ, A, .timeout_ms = 30000) == HT_EFAILED);
     CHECK(strstr(last->reason, "the migration to version 2") != NULL);
+    book = way_book(A);
+    CHECK(book->n_entries == 1);
+    diary__book__free_unpacked(book, NULL);
     outcome = HT_OK;
     world_run(20000);
     CHECK_OK(CALL(0, READ, A));

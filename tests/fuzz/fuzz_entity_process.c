@@ -250,10 +250,23 @@ static void on_warn(ht_node *node, uint64_t number, const char *line)
     ignore(node, number);
 }
 
+static void on_progress(ht_node *node, uint64_t number, uint64_t count)
+{
+    (void)count;
+    ignore(node, number);
+}
+
+static bool is_trial(ht_node *node, uint64_t number)
+{
+    ignore(node, number);
+    return false;
+}
+
 static void take_over(ht_actor *self, void *arg)
 {
     static const struct hte_process_ops ops = {
-        on_send, same_ref, same_ref, ignore, ignore, ignore, on_warn, on_fail};
+        on_send, same_ref, same_ref, ignore,      ignore,
+        ignore,  on_warn,  on_fail,  on_progress, is_trial};
 
     (void)arg;
     manager = ht_state(self);

@@ -134,7 +134,7 @@ static void on_broken(void *arg, ht_err err, const char *why)
 static struct hti_relay *attach(void)
 {
     static const struct hti_relay_ops ops = {nothing, on_promoted, nothing,
-                                             on_broken};
+                                             on_broken, nothing};
     const struct hti_relay_config config = {.ops = &ops, .finish = nothing};
     struct hti_relay *relay;
 

@@ -186,7 +186,7 @@ struct pipe_process *pipe_process_start(struct pipe_node *parent,
                                         struct hti_lineage *lineage)
 {
     static const struct hti_relay_ops ops = {on_ready, on_promoted, on_drained,
-                                             on_broken};
+                                             on_broken, NULL};
     struct pipe_process *p = calloc(1, sizeof(*p));
     struct hti_relay_config config = {.ops = &ops, .arg = p, .finish = nothing};
 

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Releases that change the stored classes of a Python program: refusals, warnings and migrations."""
 
+import asyncio
 import json
+import os
 import textwrap
+from subprocess import PIPE
 
 import hardtack
-from support import PATIENCE, Case, until
+from support import CLI, PATIENCE, Case, until
 from test_scripts import Parent
 
 PROGRAM = """
@@ -177,9 +180,70 @@ class Migrations(Case):
     async def test_sys_exit_fails_only_the_migration(self):
         await self.begin("cents: int = 0", "--entities-alone")
         await self.do(1, "self.cents = 1")
-        body = "@hardtack.migration(to=2)\ndef f(self, cents: int):\n  raise SystemExit(3)"
+        body = "@hardtack.migration(to=2)\ndef f(self, cents: int):\n  if cents == 1: raise SystemExit(3)"
+        text = "the migration to version 2 has failed: SystemExit: 3"
+        await self.upgrade(False, "tried, such as order/1: " + text, body, version=2)
+        # The old code goes on, and one state that can be migrated is enough.
+        await self.do(2, "self.cents = 2")
         await self.upgrade(True, "", body, version=2)
-        await self.shows(1, "id", "has failed: SystemExit: 3", succeeds=False)
+        await self.shows(1, "id", text, succeeds=False)
+
+    async def test_a_check_gives_all_verdicts_and_changes_nothing(self):
+        body = "a: int = 0\nb: int = 0\nold: int = 0"
+        await self.begin(body, "--entities-alone")
+        await self.do(1, "self.a = 1")
+        before = await self.expect("entities export order --raw", True)
+        self.write("a: float = 0\nb: str = ''")
+        await self.expect(
+            "upgrade shop --check",
+            False,
+            "order/1 stores a as int64",
+            "order/1 stores b as int64",
+            "warning: order: the field old was removed",
+        )
+        migrating = """
+def on_start(self): open("woken", "w")
+@hardtack.migration(to=2)
+def f(self, old: int): open("migrated", "w")
+"""
+        self.write("a: int = 0" + migrating, version=2)
+        await self.expect(
+            "upgrade shop --check", True, "passes the check", "b was removed"
+        )
+        self.assertTrue((self.parent.work / "migrated").exists())
+        self.assertFalse((self.parent.work / "woken").exists())
+        self.assertEqual(await self.expect("entities export order --raw", True), before)
+        self.assertNotIn("HT-ENTITY-CHANGED", self.parent.log())
+        await self.shows(1, "old", "0")
+        # Neither the version nor the form of the checked code was stored.
+        self.assertNotIn("warning", await self.upgrade(True, "", body + "\nc: int = 0"))
+
+    async def test_the_check_reads_until_it_is_decided(self):
+        await self.begin("user: str = ''\ntip: int = 0", "--entities-alone")
+        states = [{"user": "ann"}] * 10_500 + [{"tip": 5}]
+        lines = (json.dumps({"id": f"{n:06}", "state": s}) for n, s in enumerate(states))
+        (file := self.parent.work / "lines").write_text("\n".join(lines))
+        await self.expect(f"entities import order {file}", True)
+        await self.upgrade(
+            False, "order/010500 stores tip", "user: str = ''\ntip: float = 0"
+        )
+
+    async def test_the_command_follows_the_progress_of_a_long_check(self):
+        await self.begin("cents: int = 0", "--entities-alone")
+        await self.do(1, "self.cents = 1")
+        os.mkfifo(gate := self.parent.work / "gate")
+        self.write(
+            "@hardtack.migration(to=2)\ndef f(self, cents: int): open('gate').read()",
+            version=2,
+        )
+        node = f"unix:{self.parent.work}/socket"
+        command = await self.process(
+            CLI, "upgrade", "shop", "--node", node, stdout=PIPE, stderr=PIPE
+        )
+        self.assertIn(b"still checking, after 1 ", await command.stderr.readline())
+        await asyncio.to_thread(gate.write_text, "")
+        self.assertIn(b"upgraded shop", await command.stdout.read())
+        self.assertEqual(await command.wait(), 0)
 
     async def test_changes_at_every_depth(self):
         body = 'items: list[Item] = []\nprice: str = ""\nday: date | None = None\nrare: int | None = None\nold: int = 0'

@@ -2,26 +2,20 @@
 /* review.c - decides whether new code of a type may run.  review.h explains the
  * terms.
  *
- * A review reads the history, compares the forms, and then looks through a
- * sample of the states if it must.  A form that was accepted before always
+ * A review reads the history, compares the forms, and then has search.c look
+ * through the records if it must.  A form that was accepted before always
  * passes, so that unchanged code is never refused. */
 #include "addons/entity/data/review.h"
 
-#include "addons/entity/data/data.h"
 #include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 #include "base/text/utf8.h"
-#include "proto/pb.h"
 
-#define SAMPLE    10000
-#define SAMPLE_MS 5000
 /* After this time, an upgrade goes on with the history that the node knows. */
 #define HISTORY_MS 3000
 /* A host whose code is refused looks again, since the states may be mended. */
-#define AGAIN_MS     10000
-#define WARNINGS_MAX 20
+#define AGAIN_MS 10000
 
 static bool is_own(const struct hte_review *review)
 {
@@ -35,10 +29,10 @@ static void reset(struct hte_review *review)
     }
     hte_form_free(review->now);
     review->form = review->now = NULL;
-    review->suspects_count = review->dropped = review->scanned = 0;
-    review->compared = review->at_end = review->is_rollback = false;
-    review->outdated = review->reads_page;
-    review->after[0] = review->refusal[0] = '\0';
+    review->suspects_count = review->reasons_count = review->dropped = 0;
+    review->compared = review->is_rollback = false;
+    review->refusal[0] = '\0';
+    hte_search_reset(review);
 }
 
 /* ---- warnings and the verdict -------------------------------------------- */
@@ -56,16 +50,17 @@ static void tell(void *arg, enum hte_verdict verdict, const char *text)
     struct hte_review *review = t->review;
     char line[HTE_REFUSAL_MAX];
 
-    if (verdict < t->least || t->count++ >= WARNINGS_MAX) {
+    if (verdict < t->least || t->count++ > HTE_VERDICTS_MAX) {
         return;
     }
-    (void)hti_utf8_format(line, sizeof(line), "%s: %s", review->type->name,
-                          text);
-    if (!t->may_refuse) {
-        review->fn(review->arg, false, line);
-    } else if (review->refusal[0] == '\0') {
-        (void)hti_utf8_format(review->refusal, sizeof(review->refusal),
-                              "%s, and the node has changes = strict", line);
+    (void)hti_utf8_format(
+        line, sizeof(line), "%s: %s%s", review->type->name,
+        t->count > HTE_VERDICTS_MAX ? "further differences are left out" : text,
+        t->may_refuse ? ", and the node has changes = strict" : "");
+    if (t->may_refuse) {
+        hte_review_refuse(review, NULL, line);
+    } else {
+        review->fn(review->arg, HTE_REVIEW_WARNS, line);
     }
 }
 
@@ -90,25 +85,14 @@ static void conclude(struct hte_review *review)
     const struct hte_manager *manager = review->type->manager;
     char refusal[HTE_REFUSAL_MAX];
 
-    if (review->refusal[0] == '\0' &&
-        review->dropped > review->type->changes->forms.rewritten &&
-        !review->at_end && review->type->abilities.list) {
-        (void)snprintf(review->refusal, sizeof(review->refusal),
-                       "the new code lacks the migration of %s to version %u; "
-                       "first run hardtack entities rewrite %s",
-                       review->type->name, review->dropped, review->type->name);
-    }
-    if (review->refusal[0] != '\0' && hte_changes_are(manager, "warn")) {
-        review->fn(review->arg, false, review->refusal);
-        review->refusal[0] = '\0';
-    }
     if (review->refusal[0] == '\0' && review->now != NULL) {
         tell_all(review,
                  hte_changes_are(manager, "strict") && !review->is_rollback);
     }
     memcpy(refusal, review->refusal, sizeof(refusal));
     reset(review);
-    review->fn(review->arg, true, refusal[0] != '\0' ? refusal : NULL);
+    review->fn(review->arg, HTE_REVIEW_ENDS,
+               refusal[0] != '\0' ? refusal : NULL);
 }
 
 /* ---- the forms ----------------------------------------------------------- */
@@ -135,14 +119,19 @@ static void check_migration(struct hte_review *review,
                             const struct hte_form *now)
 {
     const struct hte_form *next = review->form;
+    char why[HTE_FINDING_MAX];
 
     if (next->migrates_to != 0 && next->migrates_to <= now->version &&
         !has_migration(&review->type->changes->forms, next->migrates_to)) {
-        (void)snprintf(review->refusal, sizeof(review->refusal),
+        (void)snprintf(why, sizeof(why),
                        "%s has run with version %u already, so a new migration "
                        "must lead to a higher version than that",
                        review->type->name, now->version);
+        hte_review_refuse(review, NULL, why);
     }
+    /* A library that sends no notes cannot try its migration. */
+    review->search.needs_migration =
+        next->migrates_to > now->version && next->notes != NULL;
     /* Even after a rewrite, a raw import may have brought old states back. */
     if (now->migrates_to != next->migrates_to) {
         review->dropped = now->migrates_to;
@@ -202,101 +191,6 @@ static void compare(struct hte_review *review)
     find_suspects(review, since);
 }
 
-/* ---- the states ---------------------------------------------------------- */
-
-struct visit {
-    struct hte_review *review;
-    const char *id;
-};
-
-static void on_misread(void *arg, enum hte_verdict verdict, const char *text)
-{
-    const struct visit *visit = arg;
-    struct hte_review *review = visit->review;
-
-    (void)verdict;
-    if (review->refusal[0] == '\0') {
-        (void)hti_utf8_format(review->refusal, sizeof(review->refusal),
-                              "%s/%s %s", review->type->name, visit->id, text);
-    }
-}
-
-/* The arguments of a post also go to its method `otherwise`, which is one of
- * the sender. */
-static void check_post(struct visit *visit,
-                       const struct hte_change *change,
-                       const Post *post)
-{
-    const struct hte_type *type = visit->review->type;
-    ht_reader reader = ht_reader_block(post->args.data, post->args.len);
-    struct hti_pb_in in = hti_pb_open(ht_read_bytes(&reader));
-    ht_bytes request;
-
-    if (post->releasing || ht_read_end(&reader) != HT_OK ||
-        !hti_pb_len(&in, &request)) {
-        return;
-    }
-    if (post->to[0] == '\0' || hte_type_find(type->manager, post->to) == type) {
-        hte_change_check_post(change, post->method, request, on_misread, visit);
-    }
-    hte_change_check_post(change, post->otherwise, request, on_misread, visit);
-}
-
-static bool on_record(void *arg, const struct hte_scanned *found)
-{
-    struct hte_review *review = arg;
-    struct visit visit = {review, found->id};
-    char why[HTE_FINDING_MAX];
-    ht_bytes state;
-
-    if (review->outdated || found->stored == NULL) {
-        return !review->outdated;
-    }
-    state = hte_bytes(found->stored->state);
-    if (hte_stamp_is_below(state, review->dropped)) {
-        (void)snprintf(why, sizeof(why),
-                       "awaits the migration to version %u, which the new code "
-                       "lacks; first run hardtack entities rewrite %s",
-                       review->dropped, review->type->name);
-        on_misread(&visit, HTE_MISREAD, why);
-    }
-    for (size_t i = 0; i < review->suspects_count; i++) {
-        const struct hte_change change = {review->suspects[i], review->now,
-                                          review->form};
-
-        hte_change_check_state(&change, state, on_misread, &visit);
-        for (size_t k = 0; k < found->stored->n_posts; k++) {
-            check_post(&visit, &change, found->stored->posts[k]);
-        }
-    }
-    return review->refusal[0] == '\0';
-}
-
-static void on_page(void *arg, const struct hte_scan_end *end)
-{
-    struct hte_review *review = arg;
-
-    if (!review->outdated && end->err == HT_OK) {
-        (void)snprintf(review->after, sizeof(review->after), "%s", end->last);
-        review->scanned += end->scanned;
-        review->at_end = !end->more;
-    }
-    review->reads_page = review->outdated = false;
-    if (end->err != HT_ECLOSED) {
-        hte_timer_set(review->type->manager, &review->timer,
-                      end->err == HT_OK ? 1 : HTE_RETRY_MS);
-    }
-}
-
-static bool needs_states(const struct hte_review *review)
-{
-    return (review->suspects_count > 0 || review->dropped != 0) &&
-           !review->is_rollback && review->refusal[0] == '\0' &&
-           review->type->abilities.list && !review->at_end &&
-           review->scanned < SAMPLE &&
-           hte_now(review->type->manager) < review->until_ms;
-}
-
 /* ---- steps --------------------------------------------------------------- */
 
 /* A host that starts has nothing else to do until it can read the states. */
@@ -326,20 +220,12 @@ static void step(struct hte_review *review)
     }
     if (!review->compared) {
         compare(review);
-        review->until_ms = hte_now(manager) + SAMPLE_MS;
+        review->search.rereads = review->offender[0] != '\0';
+        review->search.progress_ms = review->search.logged_ms =
+            hte_now(manager);
     }
-    if (!needs_states(review)) {
+    if (!hte_search_step(review)) {
         conclude(review);
-        return;
-    }
-    hte_timer_set(manager, &review->timer, HTE_RETRY_MS);
-    if (!review->reads_page) {
-        review->reads_page = true;
-        hte_scan(review->type, &(struct hte_scan_spec){.after = review->after,
-                                                       .limit = HTE_PAGE_MAX,
-                                                       .visit = on_record,
-                                                       .done = on_page,
-                                                       .arg = review});
     }
 }
 
@@ -380,11 +266,11 @@ static void set_refusal(struct hte_type *type, const char *text)
     hte_shards_mark(type);
 }
 
-static void on_own(void *arg, bool is_end, const char *text)
+static void on_own(void *arg, enum hte_review_event event, const char *text)
 {
     struct hte_type *type = arg;
 
-    if (!is_end) {
+    if (event == HTE_REVIEW_WARNS) {
         ht_node_log(type->manager->node, HT_LOG_WARN, "HT-ENTITY-CHANGED",
                     "type=%s text=%s", type->name, text);
     } else if (text != NULL) {
@@ -442,16 +328,16 @@ void hte_review_adopt(struct hte_type *type,
 /* ---- code that replaces it ----------------------------------------------- */
 
 bool hte_review_offer(struct hte_type *type,
-                      const struct hte_form *form,
-                      hte_review_fn fn,
-                      void *arg)
+                      struct hte_offer *offer,
+                      hte_review_fn fn)
 {
     if (!has_changes(type) || type->changes->offered.form != NULL) {
         return false;
     }
     type->changes->offered.fn = fn;
-    type->changes->offered.arg = arg;
-    begin(&type->changes->offered, form);
+    type->changes->offered.arg = offer;
+    type->changes->offered.process = offer->process;
+    begin(&type->changes->offered, offer->form);
     return true;
 }
 

@@ -4,7 +4,8 @@
  * The *history* of a type has the forms (form/form.h) that hosts have accepted.
  * A *review* compares a new form with the history.  If the new code could
  * misread a field, the review looks for a stored state that has this field, and
- * refuses the code only if it finds one.
+ * refuses the code only if it finds one.  It also tries a new migration on
+ * copies of states, because a higher version cannot be taken back.
  *
  * Thread: the manager's actor. */
 #ifndef HTE_ENTITY_DATA_REVIEW_H
@@ -13,7 +14,11 @@
 #include "addons/entity/form/compare.h"
 #include "addons/entity/state/state.h"
 
-#define HTE_FORMS_MAX   64
+#define HTE_FORMS_MAX 64
+/* A review gives at most so many warnings, and so many refusals. */
+#define HTE_VERDICTS_MAX 100
+
+struct hte_offer;
 #define HTE_REFUSAL_MAX (HTE_NAME_MAX + HTE_FINDING_MAX + 2)
 
 struct hte_forms {
@@ -27,33 +32,63 @@ struct hte_forms {
     uint32_t rewritten;
 };
 
-/* Receives each warning of a review, and then its end.  At the end, text is the
- * reason of a refusal, or NULL. */
-typedef void (*hte_review_fn)(void *arg, bool is_end, const char *text);
+enum hte_review_event {
+    HTE_REVIEW_WARNS,
+    HTE_REVIEW_REFUSES, /* only in a trial, whose review goes on after it */
+    HTE_REVIEW_ENDS     /* the text is the reason of a refusal, or NULL */
+};
+typedef void (*hte_review_fn)(void *arg,
+                              enum hte_review_event event,
+                              const char *text);
+
+/* How far a review has come with the stored records (search.c). */
+struct hte_search {
+    /* The offender is being read, before all other records. */
+    bool rereads;
+    bool at_end; /* all records were seen */
+    uint64_t scanned;
+    uint64_t progress_ms; /* when a page or a migration last ended */
+    uint64_t logged_ms;
+    char after[HTE_NAME_MAX + 1];
+    /* The migration has yet to succeed for one state.  `copy` is the state of
+     * `after` if it is to be tried next, and `actor` tries it on this node. */
+    bool needs_migration;
+    struct hti_bytes copy;
+    ht_ref actor;
+    unsigned failures;
+    char failure[HTE_REFUSAL_MAX]; /* the first one */
+};
 
 struct hte_review {
     struct hte_type *type;
     const struct hte_form *form; /* NULL: no review is in progress */
+    /* The process that offers the form; NULL for the node's own code. */
+    struct hte_process *process;
     hte_review_fn fn;
     void *arg;
     struct hte_timer timer;
-    /* The history must come from a read with at least this number. */
-    uint64_t read;
-    uint64_t until_ms;
-    bool compared, reads_page;
+    /* The history must come from a read with at least this number, unless that
+     * takes until until_ms. */
+    uint64_t read, until_ms;
+    bool compared;
     /* The code has run before, so the review only names what it would misread.
      */
     bool is_rollback;
-    /* The page that is being read is for a review that has ended. */
-    bool outdated;
+    /* A page is being read or a migration tried.  If it is outdated, that is
+     * for a review that has ended. */
+    bool waits, outdated;
     /* The forms whose states the new code could misread, and the last one. */
     struct hte_form *suspects[HTE_FORMS_MAX], *now;
     size_t suspects_count;
     /* The version of a migration that the new code lacks, or 0. */
     uint32_t dropped;
-    bool at_end; /* all states were seen */
-    uint32_t scanned;
-    char after[HTE_NAME_MAX + 1];
+    struct hte_search search;
+    /* The id of the entity that has caused the last refusal.  It outlasts the
+     * review. */
+    char offender[HTE_NAME_MAX + 1];
+    /* The hashes of the reasons that were given, so that each is given once. */
+    uint64_t reasons[HTE_VERDICTS_MAX];
+    size_t reasons_count;
     char refusal[HTE_REFUSAL_MAX];
 };
 
@@ -93,6 +128,18 @@ void hte_history_add(struct hte_changes *changes);
 void hte_history_finish(struct hte_changes *changes, ht_call call);
 void hte_history_fini(struct hte_changes *changes);
 
+/* ---- search.c ------------------------------------------------------------ */
+
+/* Gives a reason against the code, unless it was given before.  If id is not
+ * NULL, the text is the rest of a sentence about that entity. */
+void hte_review_refuse(struct hte_review *review,
+                       const char *id,
+                       const char *text);
+/* Goes on through the stored records.  Returns false when the review needs no
+ * more of them.  Otherwise the review's timer calls for the next step. */
+bool hte_search_step(struct hte_review *review);
+void hte_search_reset(struct hte_review *review);
+
 /* ---- review.c ------------------------------------------------------------ */
 
 /* Gives a hosted type the form of its code, which may be NULL, and takes
@@ -101,13 +148,12 @@ void hte_history_fini(struct hte_changes *changes);
 void hte_review_adopt(struct hte_type *type,
                       struct hte_form *form,
                       bool is_reviewed);
-/* Begins the review of code that is to replace that of a hosted type.  The form
- * is borrowed.  fn does not run before this function returns.  Returns false if
- * such a review is in progress already. */
+/* Begins the review of code that is to replace that of a hosted type.  The
+ * offer is borrowed, and is the arg of fn, which does not run before this
+ * function returns.  Returns false if such a review is in progress already. */
 bool hte_review_offer(struct hte_type *type,
-                      const struct hte_form *form,
-                      hte_review_fn fn,
-                      void *arg);
+                      struct hte_offer *offer,
+                      hte_review_fn fn);
 /* Ends the review that was begun with this arg, if there is one. */
 void hte_review_cancel(struct hte_type *type, const void *arg);
 /* Lets the type's reviews go on, because the history has been read. */

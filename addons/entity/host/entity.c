@@ -374,8 +374,12 @@ static struct hte_letter *first_letters(const struct hte_entity *e)
 /* Takes ownership of the letters in any case. */
 static bool start_actor(struct hte_entity *e, struct hte_letter *letters)
 {
-    const struct hte_instance_spec spec = {
-        &e->type->spec, e->id, e->shard->held, hte_last_post(e), e, on_letters};
+    const struct hte_instance_spec spec = {.type = &e->type->spec,
+                                           .id = e->id,
+                                           .token = e->shard->held,
+                                           .last_post = hte_last_post(e),
+                                           .entity = e,
+                                           .to_manager = on_letters};
     bool started = false;
 
     if (e->isolated != NULL) {

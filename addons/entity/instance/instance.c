@@ -54,6 +54,9 @@ struct instance {
     /* While a deferred migration runs, the manager's letters wait in held. */
     bool migrating;
     struct hte_letters held;
+    /* The actor is one of hte_instance_try(), and its migration has succeeded.
+     */
+    bool only_migrates, has_migrated;
     ht_ref manager, from;
     ht_err (*to_manager)(ht_actor *manager, void *letters);
     struct hte_letters changes, others; /* that the manager does not have yet */
@@ -582,7 +585,8 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
 {
     struct instance *instance = (struct instance *)ht_layer_of(self);
 
-    if (why->kind != HT_EXIT_SHUTDOWN) {
+    if (why->kind != HT_EXIT_SHUTDOWN &&
+        !(instance->has_migrated && why->kind == HT_EXIT_NORMAL)) {
         abandon(instance, HT_EFAILED,
                 hti_bytes_of(why->text[0] != '\0' ? why->text
                                                   : "the entity has stopped"));
@@ -613,6 +617,7 @@ static struct instance *instance_new(ht_ref manager,
                                       .descriptor = type->state,
                                       .version = type->version,
                                       .migration = type->migration,
+                                      .only_migrates = spec->only_migrates,
                                       .manager = manager,
                                       .to_manager = spec->to_manager,
                                       .token = spec->token,
@@ -653,6 +658,25 @@ ht_err hte_instance_start(ht_actor *manager,
     if (err != HT_OK) {
         ht_letter_free(end);
         free(instance);
+    }
+    return err;
+}
+
+ht_err hte_instance_try(ht_actor *manager,
+                        struct hte_instance_spec spec,
+                        ht_bytes state,
+                        ht_ref *ret_ref)
+{
+    struct hte_letter *letter = hte_letter_new(HTE_STATE, 0, "", state);
+    ht_err err;
+
+    spec.only_migrates = true;
+    err = letter != NULL ? hte_instance_start(manager, &spec, ret_ref)
+                         : HT_ENOMEM;
+    if (err == HT_OK) {
+        hte_instance_send(ht_actor_node(manager), *ret_ref, letter);
+    } else {
+        ht_letter_free(letter);
     }
     return err;
 }
@@ -713,6 +737,12 @@ ht_err ht_entity_migrated(ht_actor *self)
 
     if (instance == NULL || !instance->migrating) {
         return HT_EINVAL;
+    }
+    if (instance->only_migrates) {
+        instance->has_migrated = true;
+        (void)ht_stop(ht_actor_node(self), ht_self(self),
+                      "its migration was only tried");
+        return HT_OK;
     }
     err = run_init(self, instance);
     if (err != HT_OK) {

@@ -140,12 +140,20 @@ struct hte_instance_spec {
     uint64_t token, last_post;
     void *entity;
     ht_err (*to_manager)(ht_actor *manager, void *letters);
+    bool only_migrates; /* hte_instance_try() sets it */
 };
 /* Starts the actor.  The caller then sends it the entity's posts and finally
  * its state, which makes it run the program's init. */
 HT_MUSTUSE ht_err hte_instance_start(ht_actor *manager,
                                      const struct hte_instance_spec *spec,
                                      ht_ref *ret_ref);
+/* Runs the type's migration on a copy of a state, in an actor that ends before
+ * the program's init.  spec.to_manager then gets one letter, whose err and data
+ * say whether and why the migration has failed. */
+HT_MUSTUSE ht_err hte_instance_try(ht_actor *manager,
+                                   struct hte_instance_spec spec,
+                                   ht_bytes state,
+                                   ht_ref *ret_ref);
 /* Sends a list of letters to the actor, and takes ownership of them. */
 void hte_instance_send(ht_node *node,
                        ht_ref instance,

@@ -127,5 +127,8 @@ void hte_storage_call(const ht_entity_type *type,
     case HTE_DO_JSON:
         convert(type->state, record->data, done, arg);
         break;
+    case HTE_DO_MIGRATE:
+        done(arg, HT_EUNSUPPORTED, NULL, 0);
+        break;
     }
 }

@@ -56,7 +56,11 @@ enum hte_storage_op {
      * data, and the name of the state's type as its id.  If the code cannot
      * read the state, the result is two records, and the data of the second
      * says why. */
-    HTE_DO_JSON
+    HTE_DO_JSON,
+    /* Tries the migration on the id and the packed state in data.  The result
+     * is no record, or one whose data says why the migration has failed.  Only
+     * the agent of a process whose forms have notes carries this out. */
+    HTE_DO_MIGRATE
 };
 /* Carries out a request with the code of the type, as a callback of self. */
 void hte_storage_call(const ht_entity_type *type,

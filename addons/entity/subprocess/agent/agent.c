@@ -250,6 +250,35 @@ on_done(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     free(request);
 }
 
+static ht_err on_tried(ht_actor *self, void *letter)
+{
+    const struct hte_letter *end = letter;
+
+    (void)self;
+    on_done(end->entity, HT_OK,
+            &(ht_entity_record){.id = "", .data = hte_bytes(end->data)},
+            end->err != HT_OK);
+    hte_letters_free(letter);
+    return HT_OK;
+}
+
+static void try_migration(struct request *request,
+                          const ht_entity_type *type,
+                          const ht_entity_record *record)
+{
+    const struct hte_instance_spec spec = {.type = type,
+                                           .id = record->id,
+                                           .entity = request,
+                                           .to_manager = on_tried};
+    ht_ref actor;
+    ht_err err =
+        hte_instance_try(request->agent->self, spec, record->data, &actor);
+
+    if (err != HT_OK) {
+        on_done(request, err, NULL, 0);
+    }
+}
+
 static void take_request(struct agent *agent, struct hti_cursor *in)
 {
     struct request *request = malloc(sizeof(*request));
@@ -263,8 +292,12 @@ static void take_request(struct agent *agent, struct hti_cursor *in)
     }
     *request = (struct request){.agent = agent, .ticket = ticket};
     LIST_INSERT_HEAD(&agent->requests, request, link);
-    hte_storage_call(&find_type(agent, shard.type)->spec, agent->self, op,
-                     &shard, &record, on_done, request);
+    if (op == HTE_DO_MIGRATE) {
+        try_migration(request, &find_type(agent, shard.type)->spec, &record);
+    } else {
+        hte_storage_call(&find_type(agent, shard.type)->spec, agent->self, op,
+                         &shard, &record, on_done, request);
+    }
 }
 
 /* ---- the actor ----------------------------------------------------------- */

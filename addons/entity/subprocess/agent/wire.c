@@ -17,7 +17,9 @@ const struct hte_process_ops hte_real_processes = {
     .release = ht_process_release,
     .forbid_rollback = ht_process_forbid_rollback,
     .warn = ht_process_warn,
-    .fail = ht_process_fail};
+    .fail = ht_process_fail,
+    .progress = ht_process_progress,
+    .is_trial = ht_process_is_trial};
 
 /* ---- writing ------------------------------------------------------------- */
 

@@ -64,6 +64,8 @@ struct hte_process_ops {
     void (*forbid_rollback)(ht_node *node, uint64_t process);
     void (*warn)(ht_node *node, uint64_t process, const char *line);
     void (*fail)(ht_node *node, uint64_t process, const char *why);
+    void (*progress)(ht_node *node, uint64_t process, uint64_t count);
+    bool (*is_trial)(ht_node *node, uint64_t process);
 };
 extern const struct hte_process_ops hte_real_processes;
 

@@ -80,6 +80,11 @@ struct hte_process {
     /* Counts the storages of its offers that have not told their identity yet,
      * and the reviews of their forms that have not ended. */
     size_t unchecked;
+    uint64_t scanned; /* the records that those reviews have read */
+    /* It is only checked, and is never promoted.  Its first refusal waits here
+     * until all other verdicts are known. */
+    bool is_trial;
+    char refusal[HTE_KEY_MAX];
     struct hte_offer *offers;   /* by name */
     struct hte_isolated *awake; /* by handle */
     struct hte_ask *asks;       /* by ticket (storage.c) */
@@ -140,6 +145,9 @@ void hte_isolation_fini(struct hte_manager *manager);
 void hte_subprocess_mark(struct hte_subprocess *subprocess);
 /* Has the process killed.  The format gives the reason. */
 void hte_process_fail(struct hte_process *process, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Works like hte_process_fail(), but a trial goes on to its other verdicts. */
+void hte_process_refuse(struct hte_process *process, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Sends the record and frees it.  If that fails, the process is killed, so the
  * caller can rely on either an answer or the end of the process. */

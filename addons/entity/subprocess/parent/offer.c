@@ -111,7 +111,7 @@ static struct hte_type *type_of(const struct hte_offer *offer)
 
 /* ---- before the promotion ------------------------------------------------ */
 
-/* Has the process killed unless its type can take the place of the type that
+/* Refuses the process unless its type can take the place of the type that
  * this node hosts under that name.  Code that was refused at the node's start
  * has never had a shard, so its version does not count. */
 static bool check(const struct hte_offer *offer)
@@ -122,13 +122,14 @@ static bool check(const struct hte_offer *offer)
 
     if (type != NULL && type->assigned.storage != NULL &&
         offer->is.storage.own) {
-        hte_process_fail(process, "the type %s " HTE_ASSIGNED_TEXT, type->name);
+        hte_process_refuse(process, "the type %s " HTE_ASSIGNED_TEXT,
+                           type->name);
         return false;
     }
     if (!offer->is.storage.own &&
         hte_needs_storage(process->manager->node, offer->name)) {
-        hte_process_fail(process, "the type %s " HTE_UNASSIGNED_TEXT,
-                         offer->name);
+        hte_process_refuse(process, "the type %s " HTE_UNASSIGNED_TEXT,
+                           offer->name);
         return false;
     }
     if (type == NULL || !type->hosted) {
@@ -138,23 +139,25 @@ static bool check(const struct hte_offer *offer)
     if (isolation == NULL ||
         (isolation->subprocess != process->subprocess &&
          (type->code != HTE_CODE_WITHDRAWN || isolation->offer != NULL))) {
-        hte_process_fail(
+        hte_process_refuse(
             process, "the type %s is hosted by %s already", type->name,
             isolation != NULL ? isolation->subprocess->name : "the node");
     } else if (offer->is.spec.version < isolation->version &&
                hte_refusal_of(type) == NULL) {
-        hte_process_fail(process,
-                         "the type %s has version %u, but its entities have "
-                         "run with version %u",
-                         type->name, offer->is.spec.version,
-                         isolation->version);
+        hte_process_refuse(process,
+                           "the type %s has version %u, but its entities have "
+                           "run with version %u",
+                           type->name, offer->is.spec.version,
+                           isolation->version);
     } else if (offer->is.storage.own != hte_code_has_storage(type)) {
-        hte_process_fail(process,
-                         "the type %s has another storage than before, which "
-                         "needs a restart of the node",
-                         type->name);
+        hte_process_refuse(process,
+                           "the type %s has another storage than before, which "
+                           "needs a restart of the node",
+                           type->name);
+    } else {
+        return !process->failed;
     }
-    return !process->failed;
+    return false;
 }
 
 static void
@@ -165,14 +168,15 @@ on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 
     offer->process->unchecked--;
     if (err != HT_OK || count == 0) {
-        hte_process_fail(offer->process, "it cannot use the storage of %s: %s",
-                         offer->name,
-                         ht_strerror(err != HT_OK ? err : HT_EINVAL));
+        hte_process_refuse(offer->process,
+                           "it cannot use the storage of %s: %s", offer->name,
+                           ht_strerror(err != HT_OK ? err : HT_EINVAL));
     } else if (!hte_health_may_be_same(type, records->id)) {
-        hte_process_fail(offer->process,
-                         "it keeps %s in the storage \"%s\", but the entities "
-                         "are in \"%s\"",
-                         offer->name, records->id, type->health.identity);
+        hte_process_refuse(
+            offer->process,
+            "it keeps %s in the storage \"%s\", but the entities "
+            "are in \"%s\"",
+            offer->name, records->id, type->health.identity);
     }
 }
 
@@ -194,21 +198,28 @@ static void adopt(struct hte_offer *offer);
 static void
 warn(const struct hte_process *process, const char *type, const char *text)
 {
-    ht_node_log(process->manager->node, HT_LOG_WARN, "HT-ENTITY-CHANGED",
-                "type=%s text=%s", type, text);
+    if (!process->is_trial) {
+        ht_node_log(process->manager->node, HT_LOG_WARN, "HT-ENTITY-CHANGED",
+                    "type=%s text=%s", type, text);
+    }
     if (process->stage == HTE_PREPARING) {
         process->manager->process_ops->warn(process->manager->node,
                                             process->number, text);
     }
 }
 
-static void on_reviewed(void *arg, bool is_end, const char *text)
+static void
+on_reviewed(void *arg, enum hte_review_event event, const char *text)
 {
     struct hte_offer *offer = arg;
     struct hte_process *process = offer->process;
 
-    if (!is_end) {
+    if (event == HTE_REVIEW_WARNS) {
         warn(process, offer->name, text);
+        return;
+    }
+    if (event == HTE_REVIEW_REFUSES) {
+        hte_process_refuse(process, "%s", text);
         return;
     }
     process->unchecked--;
@@ -235,7 +246,7 @@ static bool review(struct hte_offer *offer)
     if (type->changes != NULL && type->changes->offered.form == offer->form) {
         return true;
     }
-    if (hte_review_offer(type, offer->form, on_reviewed, offer)) {
+    if (hte_review_offer(type, offer, on_reviewed)) {
         offer->process->unchecked++;
     } else {
         hte_process_fail(offer->process,
@@ -262,8 +273,8 @@ static void find_dropped(struct hte_process *process)
         (void)snprintf(text, sizeof(text), "the new code lacks the type %s",
                        old->name);
         if (hte_changes_are(process->manager, "strict")) {
-            hte_process_fail(process, "%s, and the node has changes = strict",
-                             text);
+            hte_process_refuse(process, "%s, and the node has changes = strict",
+                               text);
         } else {
             warn(process, old->name, text);
         }
@@ -273,8 +284,8 @@ static void find_dropped(struct hte_process *process)
 void hte_offers_prepare(struct hte_process *process)
 {
     for (struct hte_offer *offer = process->offers;
-         offer != NULL && check(offer); offer = offer->hh.next) {
-        if (type_of(offer) != NULL) {
+         offer != NULL && !process->failed; offer = offer->hh.next) {
+        if (check(offer) && type_of(offer) != NULL) {
             check_storage(offer, type_of(offer));
             (void)review(offer);
         }
@@ -309,8 +320,8 @@ bool hte_offers_are_prepared(const struct hte_process *process)
     if (process->unchecked > 0 || process->failed) {
         return false;
     }
-    for (const struct hte_offer *offer = process->offers; offer != NULL;
-         offer = offer->hh.next) {
+    for (const struct hte_offer *offer = process->offers;
+         offer != NULL && !process->is_trial; offer = offer->hh.next) {
         stored = store_version(offer) && stored;
     }
     return stored;

@@ -30,6 +30,24 @@ void hte_process_fail(struct hte_process *process, const char *format, ...)
     manager->process_ops->fail(manager->node, process->number, why);
 }
 
+void hte_process_refuse(struct hte_process *process, const char *format, ...)
+{
+    const struct hte_manager *manager = process->manager;
+    char line[HTE_KEY_MAX] = "refused: ", *why = line + strlen(line);
+    va_list args;
+
+    va_start(args, format);
+    (void)hti_utf8_format_v(why, sizeof(line) - strlen(line), format, args);
+    va_end(args);
+    if (!process->is_trial) {
+        hte_process_fail(process, "%s", why);
+    } else if (process->refusal[0] == '\0') {
+        (void)stpcpy(process->refusal, why);
+    } else {
+        manager->process_ops->warn(manager->node, process->number, line);
+    }
+}
+
 void hte_process_send(struct hte_process *process, struct hti_bytes *record)
 {
     const struct hte_manager *manager = process->manager;
@@ -58,7 +76,10 @@ static bool process_step(struct hte_process *process)
         process->leaving = false;
         hte_process_send(process, &out);
     }
-    if (process->stage == HTE_PREPARING && hte_offers_are_prepared(process)) {
+    if (process->refusal[0] != '\0' && process->unchecked == 0) {
+        hte_process_fail(process, "%s", process->refusal);
+    } else if (process->stage == HTE_PREPARING &&
+               hte_offers_are_prepared(process)) {
         process->stage = HTE_PREPARED;
         manager->process_ops->release(manager->node, process->number);
     } else if (process->stage == HTE_RETIRING && process->awake == NULL &&
@@ -276,6 +297,8 @@ static void take_event(struct hte_process *process,
         return;
     case HT_PROCESS_READY:
         process->stage = HTE_PREPARING;
+        process->is_trial = process->manager->process_ops->is_trial(
+            process->manager->node, process->number);
         hte_offers_prepare(process);
         break;
     case HT_PROCESS_PROMOTED:

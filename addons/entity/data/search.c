@@ -1,0 +1,345 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* search.c - reads the stored records for a review, until it is decided.  It
+ * looks for values that the new code would misread, and tries that code's
+ * migration on copies of states. */
+#include <inttypes.h>
+
+#include "addons/entity/data/data.h"
+#include "addons/entity/data/review.h"
+#include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+#include "base/text/utf8.h"
+#include "proto/pb.h"
+
+/* An upgrade fails if no page and no migration has ended for this long. */
+#define STALLED_MS 60000
+#define LOG_MS     10000
+/* The code is refused if its migration fails for so many states in a row. */
+#define FAILURES_MAX 10
+
+/* ---- refusals ------------------------------------------------------------ */
+
+static bool is_trial(const struct hte_review *review)
+{
+    return review->process != NULL && review->process->is_trial;
+}
+
+static bool is_decided(const struct hte_review *review)
+{
+    return review->reasons_count >= (is_trial(review) ? HTE_VERDICTS_MAX : 1);
+}
+
+void hte_review_refuse(struct hte_review *review,
+                       const char *id,
+                       const char *text)
+{
+    uint64_t hash = hti_hash_alike(text, strlen(text), 0);
+    char line[HTE_REFUSAL_MAX];
+
+    for (size_t i = 0; i < review->reasons_count; i++) {
+        if (review->reasons[i] == hash) {
+            return;
+        }
+    }
+    if (is_decided(review)) {
+        return;
+    }
+    review->reasons[review->reasons_count++] = hash;
+    if (id != NULL) {
+        (void)snprintf(review->offender, sizeof(review->offender), "%s", id);
+        (void)hti_utf8_format(line, sizeof(line), "%s/%s %s",
+                              review->type->name, id, text);
+        text = line;
+    }
+    if (hte_changes_are(review->type->manager, "warn")) {
+        review->fn(review->arg, HTE_REVIEW_WARNS, text);
+    } else if (is_trial(review)) {
+        review->fn(review->arg, HTE_REVIEW_REFUSES, text);
+    } else {
+        (void)snprintf(review->refusal, sizeof(review->refusal), "%s", text);
+    }
+}
+
+/* Notes that a page or a migration has ended.  Returns whether that was for the
+ * review that is in progress. */
+static bool end_wait(struct hte_review *review)
+{
+    bool is_current = !review->outdated;
+
+    review->waits = review->outdated = false;
+    return is_current;
+}
+
+static void note_progress(struct hte_review *review)
+{
+    review->search.progress_ms = hte_now(review->type->manager);
+    hte_timer_set(review->type->manager, &review->timer, 1);
+}
+
+/* ---- records ------------------------------------------------------------- */
+
+struct visit {
+    struct hte_review *review;
+    const char *id;
+};
+
+static void on_misread(void *arg, enum hte_verdict verdict, const char *text)
+{
+    const struct visit *visit = arg;
+
+    (void)verdict;
+    hte_review_refuse(visit->review, visit->id, text);
+}
+
+/* The arguments of a post also go to its method `otherwise`, which is one of
+ * the sender. */
+static void check_post(struct visit *visit,
+                       const struct hte_change *change,
+                       const Post *post)
+{
+    const struct hte_type *type = visit->review->type;
+    ht_reader reader = ht_reader_block(post->args.data, post->args.len);
+    struct hti_pb_in in = hti_pb_open(ht_read_bytes(&reader));
+    ht_bytes request;
+
+    if (post->releasing || ht_read_end(&reader) != HT_OK ||
+        !hti_pb_len(&in, &request)) {
+        return;
+    }
+    if (post->to[0] == '\0' || hte_type_find(type->manager, post->to) == type) {
+        hte_change_check_post(change, post->method, request, on_misread, visit);
+    }
+    hte_change_check_post(change, post->otherwise, request, on_misread, visit);
+}
+
+static void
+check_record(struct hte_review *review, const char *id, const Stored *stored)
+{
+    struct visit visit = {review, id};
+    char why[HTE_FINDING_MAX];
+
+    if (hte_stamp_is_below(hte_bytes(stored->state), review->dropped)) {
+        (void)snprintf(why, sizeof(why),
+                       "awaits the migration to version %u, which the new code "
+                       "lacks; first run hardtack entities rewrite %s",
+                       review->dropped, review->type->name);
+        hte_review_refuse(review, id, why);
+    }
+    for (size_t i = 0; i < review->suspects_count; i++) {
+        const struct hte_change change = {review->suspects[i], review->now,
+                                          review->form};
+
+        hte_change_check_state(&change, hte_bytes(stored->state), on_misread,
+                               &visit);
+        for (size_t k = 0; k < stored->n_posts; k++) {
+            check_post(&visit, &change, stored->posts[k]);
+        }
+    }
+}
+
+/* The page ends at a state on which the migration is to be tried. */
+static bool on_record(void *arg, const struct hte_scanned *found)
+{
+    struct hte_review *review = arg;
+    struct hte_search *s = &review->search;
+    ht_bytes state;
+
+    if (review->outdated || found->stored == NULL) {
+        return !review->outdated;
+    }
+    check_record(review, found->id, found->stored);
+    state = hte_bytes(found->stored->state);
+    if (s->needs_migration && !s->rereads &&
+        hte_form_must_migrate(review->form, state)) {
+        hti_bytes_put(&s->copy, state.data, state.len);
+    }
+    return s->copy.len == 0 && !is_decided(review);
+}
+
+static void on_page(void *arg, const struct hte_scan_end *end)
+{
+    struct hte_review *review = arg;
+    struct hte_search *s = &review->search;
+
+    if (!end_wait(review) || end->err != HT_OK) {
+        return;
+    }
+    if (!s->rereads) {
+        (void)snprintf(s->after, sizeof(s->after), "%s", end->last);
+        s->at_end = !end->more;
+        s->scanned += end->scanned;
+        if (review->process != NULL) {
+            review->process->scanned += end->scanned;
+        }
+    }
+    s->rereads = false;
+    note_progress(review);
+}
+
+static void read_page(struct hte_review *review)
+{
+    const struct hte_search *s = &review->search;
+
+    review->waits = true;
+    hte_scan(review->type,
+             &(struct hte_scan_spec){.after = s->after,
+                                     .id = s->rereads ? review->offender : NULL,
+                                     .limit = HTE_PAGE_MAX,
+                                     .visit = on_record,
+                                     .done = on_page,
+                                     .arg = review});
+}
+
+/* ---- the migration ------------------------------------------------------- */
+
+/* If the migration has failed, there is a record with the reason. */
+static void
+on_tried(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_review *review = arg;
+    struct hte_search *s = &review->search;
+    ht_bytes reason =
+        count > 0 ? records->data : hti_bytes_of(ht_strerror(err));
+    char text[HTE_FINDING_MAX];
+
+    if (!end_wait(review)) {
+        return;
+    }
+    s->needs_migration = err != HT_OK || count > 0;
+    if (s->needs_migration && s->failures++ == 0) {
+        (void)hti_utf8_copy(text, sizeof(text), reason.data, reason.len);
+        (void)hti_utf8_format(s->failure, sizeof(s->failure),
+                              "the migration fails for every state that was "
+                              "tried, such as %s/%s: %s",
+                              review->type->name, s->after, text);
+    }
+    s->copy.len = 0;
+    note_progress(review);
+}
+
+static ht_err on_tried_here(ht_actor *self, void *letter)
+{
+    const struct hte_letter *end = letter;
+
+    (void)self;
+    on_tried(end->entity, HT_OK,
+             &(ht_entity_record){.data = hte_bytes(end->data)},
+             end->err != HT_OK);
+    hte_letters_free(letter);
+    return HT_OK;
+}
+
+static void try_here(struct hte_review *review, const ht_entity_record *copy)
+{
+    const struct hte_instance_spec spec = {.type = &review->type->spec,
+                                           .id = copy->id,
+                                           .entity = review,
+                                           .to_manager = on_tried_here};
+
+    review->waits =
+        hte_instance_try(review->type->manager->self, spec, copy->data,
+                         &review->search.actor) == HT_OK;
+}
+
+/* If the code cannot run now, the next step tries again. */
+static void try_migration(struct hte_review *review)
+{
+    const struct hte_type *type = review->type;
+    const struct hte_search *s = &review->search;
+    const ht_entity_record copy = {.id = s->after,
+                                   .data = {s->copy.data, s->copy.len}};
+    struct hte_process *process;
+
+    if (type->isolation == NULL) {
+        try_here(review, &copy);
+        return;
+    }
+    process = review->process != NULL ? review->process : hte_process_of(type);
+    if (process != NULL && !process->failed) {
+        review->waits = true;
+        hte_process_ask(process, HTE_DO_MIGRATE,
+                        &(ht_entity_shard){.type = type->name}, &copy, on_tried,
+                        review);
+    }
+}
+
+/* ---- steps --------------------------------------------------------------- */
+
+static void report_progress(struct hte_review *review)
+{
+    const struct hte_manager *manager = review->type->manager;
+    struct hte_search *s = &review->search;
+
+    if (review->process != NULL) {
+        manager->process_ops->progress(manager->node, review->process->number,
+                                       review->process->scanned);
+    }
+    if (hte_now(manager) >= s->logged_ms + LOG_MS) {
+        s->logged_ms = hte_now(manager);
+        ht_node_log(manager->node, HT_LOG_INFO, "HT-ENTITY-CHECKING",
+                    "type=%s states=%" PRIu64, review->type->name, s->scanned);
+    }
+}
+
+/* A host that starts has nothing else to do, so it waits for its storage. */
+static bool gives_up(struct hte_review *review)
+{
+    const struct hte_search *s = &review->search;
+    char why[HTE_FINDING_MAX];
+
+    if (hte_now(review->type->manager) < s->progress_ms + STALLED_MS ||
+        (review->process == NULL && !(s->copy.len > 0 && review->waits))) {
+        return false;
+    }
+    (void)snprintf(
+        why, sizeof(why),
+        "the check of %s has made no progress for a minute, because %s",
+        review->type->name,
+        s->copy.len > 0 ? "the migration does not end"
+                        : "the stored states cannot be read");
+    hte_review_refuse(review, NULL, why);
+    return true;
+}
+
+static bool needs_records(const struct hte_review *review)
+{
+    const struct hte_search *s = &review->search;
+
+    return !review->is_rollback && review->type->abilities.list &&
+           !is_decided(review) &&
+           (s->copy.len > 0 ||
+            (!s->at_end && (review->suspects_count > 0 ||
+                            review->dropped != 0 || s->needs_migration)));
+}
+
+bool hte_search_step(struct hte_review *review)
+{
+    struct hte_search *s = &review->search;
+
+    if (s->needs_migration && s->failures > 0 && s->copy.len == 0 &&
+        (s->at_end || s->failures == FAILURES_MAX)) {
+        s->needs_migration = false;
+        hte_review_refuse(review, NULL, s->failure);
+    }
+    if (!needs_records(review) || gives_up(review)) {
+        return false;
+    }
+    report_progress(review);
+    hte_timer_set(review->type->manager, &review->timer, HTE_RETRY_MS);
+    if (!review->waits) {
+        (s->copy.len > 0 ? try_migration : read_page)(review);
+    }
+    return true;
+}
+
+void hte_search_reset(struct hte_review *review)
+{
+    const struct hte_manager *manager = review->type->manager;
+
+    if (review->waits && !ht_ref_is_none(review->search.actor)) {
+        (void)ht_kill(manager->node, review->search.actor);
+    }
+    review->outdated = review->waits;
+    hti_bytes_fini(&review->search.copy);
+    review->search = (struct hte_search){0};
+}
