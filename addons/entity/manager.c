@@ -217,6 +217,15 @@ static ht_err configure(struct hte_manager *manager)
     return HT_OK;
 }
 
+static const struct hte_data_ops data_ops = {.job_loaded = hte_job_loaded,
+                                             .job_step = hte_job_step,
+                                             .job_end = hte_job_end,
+                                             .pause_take = hte_pause_take,
+                                             .review_adopt = hte_review_adopt,
+                                             .review_offer = hte_review_offer,
+                                             .review_cancel = hte_review_cancel,
+                                             .review_fini = hte_review_fini};
+
 static ht_err start_manager(ht_node *node, const ht_entity_config *config)
 {
     struct hte_manager *manager = calloc(1, sizeof(*manager));
@@ -233,6 +242,7 @@ static ht_err start_manager(ht_node *node, const ht_entity_config *config)
     }
     manager->node = node;
     manager->process_ops = &hte_real_processes;
+    manager->data_ops = &data_ops;
     manager->pieces_from = HTE_PIECES_FROM;
     manager->config = config != NULL ? *config : (ht_entity_config){0};
     err = configure(manager);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes of a stored type: the verdicts against real decoding, refusals, and
  * migrations under faults. */
-#include "addons/entity/data/review.h"
+#include "addons/entity/form/compare.h"
 #include "addons/entity/placement/placement.h"
 #include "tests/entity/fixture.h"
 
@@ -385,8 +385,7 @@ TEST(test_a_host_with_code_that_would_misread_takes_no_shards)
 
 static const char *refusal(void)
 {
-    const char *text =
-        hte_refusal_of(hte_type_find(world.nodes[0].manager, "diary"));
+    const char *text = hte_type_find(world.nodes[0].manager, "diary")->refusal;
 
     return text != NULL ? text : "";
 }
@@ -436,8 +435,7 @@ TEST(test_a_refused_host_first_reads_the_offender_again)
     list_error = HT_EIO;
     world_run(30000);
     CHECK(strstr(refusal(), B " stores") != NULL);
-    CHECK(hte_type_find(world.nodes[0].manager, "diary")->changes->own.form ==
-          NULL);
+    CHECK(!hte_type_find(world.nodes[0].manager, "diary")->in_review);
 }
 
 /* A simulated candidate has five seconds, unless its check makes progress. */

@@ -10,7 +10,7 @@
 #ifndef HTE_ENTITY_DATA_DATA_H
 #define HTE_ENTITY_DATA_DATA_H
 
-#include "addons/entity/state/state.h"
+#include "addons/entity/state/data_ops.h"
 
 /* The names under which a manager passes a request of the service to a host. */
 #define HTE_SCAN      "HtScan"
@@ -18,7 +18,6 @@
 #define HTE_SETTLED   "HtSettled"
 
 #define WRITING(name) HARDTACK__ENTITY__WRITE_REQUEST__WHAT__##name
-#define OUTCOME(name) HARDTACK__ENTITY__OUTCOME__IS__##name
 
 /* The most ids of one page, and the most entities of one write. */
 #define HTE_PAGE_MAX 500
@@ -41,9 +40,6 @@ void hte_data_answer(const struct hte_manager *manager,
 struct hte_type *hte_data_type(const struct hte_manager *manager,
                                const char *name,
                                ht_call call);
-/* Returns whether all hosts of the type have the service Data.  Otherwise it
- * writes a sentence that names an older host to why. */
-bool hte_data_is_served(const struct hte_type *type, char why[HTE_KEY_MAX]);
 /* Returns whether this node is a host with the newest code of the type, and so
  * should answer the call itself.  Otherwise it passes the request to such a
  * host as the method `relay`, or refuses the call.  relay is NULL if another
@@ -111,12 +107,8 @@ void hte_data_scan(struct hte_manager *manager,
 /* ---- state.c ------------------------------------------------------------- */
 
 bool hte_state_is_empty(ht_bytes state);
-/* These two functions return whether the type's code cannot use a stored state
- * at all, and whether it cannot use it as it is.  If so, they write the reason
- * to why. */
-bool hte_state_is_foreign(const struct hte_type *type,
-                          ht_bytes state,
-                          char why[HTE_KEY_MAX]);
+/* Returns whether the type's code cannot use a stored state as it is.  If so,
+ * it writes the reason to why. */
 bool hte_state_is_outdated(const struct hte_type *type,
                            ht_bytes state,
                            char why[HTE_KEY_MAX]);
@@ -186,12 +178,6 @@ void hte_job_end(struct hte_entity *e,
                  const char *why);
 
 /* ---- pause.c ------------------------------------------------------------- */
-
-/* Returns whether this node has opened the shard before its type was paused. */
-static inline bool hte_pause_closes(const struct hte_shard *shard)
-{
-    return shard->held < shard->type->pause.since;
-}
 
 /* Applies a change of the type's key `pause`. */
 void hte_pause_take(struct hte_type *type, const ht_kv_event *event);

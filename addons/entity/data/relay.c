@@ -47,22 +47,6 @@ hte_data_type(const struct hte_manager *manager, const char *name, ht_call call)
     return type;
 }
 
-bool hte_data_is_served(const struct hte_type *type, char why[HTE_KEY_MAX])
-{
-    const struct hte_member *m;
-
-    TAILQ_FOREACH (m, &type->members, link) {
-        if (!m->serves_data) {
-            (void)hti_utf8_format(why, HTE_KEY_MAX,
-                                  "all hosts of %s need release 0.4.0 or later "
-                                  "for this, and %s is older",
-                                  type->name, m->name);
-            return false;
-        }
-    }
-    return true;
-}
-
 ht_err hte_data_call(struct hte_manager *manager,
                      const char *host,
                      const char *method,

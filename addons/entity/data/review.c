@@ -29,6 +29,7 @@ static void reset(struct hte_review *review)
     }
     hte_form_free(review->now);
     review->form = review->now = NULL;
+    review->type->in_review &= !is_own(review);
     review->suspects_count = review->reasons_count = review->dropped = 0;
     review->compared = review->is_rollback = false;
     review->refusal[0] = '\0';
@@ -240,6 +241,7 @@ static void begin(struct hte_review *review, const struct hte_form *form)
     struct hte_type *type = review->type;
 
     review->form = form;
+    type->in_review |= is_own(review);
     review->until_ms = hte_now(type->manager) + HISTORY_MS;
     review->read = hte_history_read(type->changes);
     hte_timer_set(type->manager, &review->timer, 1);
@@ -250,7 +252,7 @@ static void on_timer(struct hte_timer *timer)
     struct hte_review *review = HTI_CONTAINER(timer, struct hte_review, timer);
 
     if (review->form == NULL && is_own(review) &&
-        hte_refusal_of(review->type) != NULL) {
+        review->type->refusal != NULL) {
         begin(review, review->type->form);
     }
     step(review);
@@ -261,6 +263,7 @@ static void on_timer(struct hte_timer *timer)
 static void set_refusal(struct hte_type *type, const char *text)
 {
     (void)snprintf(type->changes->refusal, HTE_REFUSAL_MAX, "%s", text);
+    type->refusal = text[0] != '\0' ? type->changes->refusal : NULL;
     hte_health_step(type);
     type->manager->marked_shards = true;
     hte_shards_mark(type);

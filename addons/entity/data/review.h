@@ -12,14 +12,13 @@
 #define HTE_ENTITY_DATA_REVIEW_H
 
 #include "addons/entity/form/compare.h"
-#include "addons/entity/state/state.h"
+#include "addons/entity/state/data_ops.h"
 
 #define HTE_FORMS_MAX 64
 /* A review gives at most so many warnings, and so many refusals. */
 #define HTE_VERDICTS_MAX 100
 
-struct hte_offer;
-#define HTE_REFUSAL_MAX (HTE_NAME_MAX + HTE_FINDING_MAX + 2)
+#define HTE_REFUSAL_MAX  (HTE_NAME_MAX + HTE_FINDING_MAX + 2)
 
 struct hte_forms {
     size_t count;
@@ -31,15 +30,6 @@ struct hte_forms {
      */
     uint32_t rewritten;
 };
-
-enum hte_review_event {
-    HTE_REVIEW_WARNS,
-    HTE_REVIEW_REFUSES, /* only in a trial, whose review goes on after it */
-    HTE_REVIEW_ENDS     /* the text is the reason of a refusal, or NULL */
-};
-typedef void (*hte_review_fn)(void *arg,
-                              enum hte_review_event event,
-                              const char *text);
 
 /* How far a review has come with the stored records (search.c). */
 struct hte_search {
@@ -105,8 +95,7 @@ struct hte_changes {
     /* The review of the code that the node was started with, and of code that
      * is to replace it. */
     struct hte_review own, offered;
-    /* Why the node's own code is refused; "": it is not. */
-    char refusal[HTE_REFUSAL_MAX];
+    char refusal[HTE_REFUSAL_MAX]; /* the text of hte_type.refusal */
 };
 
 /* ---- history.c ----------------------------------------------------------- */
@@ -159,26 +148,5 @@ void hte_review_cancel(struct hte_type *type, const void *arg);
 /* Lets the type's reviews go on, because the history has been read. */
 void hte_reviews_step(struct hte_changes *changes);
 void hte_review_fini(struct hte_type *type);
-
-static inline bool hte_changes_are(const struct hte_manager *manager,
-                                   const char *word)
-{
-    return strcmp(manager->changes, word) == 0;
-}
-
-/* Returns why this node's code for the type is refused, or NULL. */
-static inline const char *hte_refusal_of(const struct hte_type *type)
-{
-    return type->changes != NULL && type->changes->refusal[0] != '\0'
-               ? type->changes->refusal
-               : NULL;
-}
-
-/* Returns whether the node must wait with its registration for the type. */
-static inline bool hte_awaits_review(const struct hte_type *type)
-{
-    return type->changes != NULL && type->changes->own.form != NULL &&
-           hte_refusal_of(type) == NULL;
-}
 
 #endif /* HTE_ENTITY_DATA_REVIEW_H */

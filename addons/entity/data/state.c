@@ -9,29 +9,6 @@ bool hte_state_is_empty(ht_bytes state)
     return state.len == 0;
 }
 
-bool hte_state_is_foreign(const struct hte_type *type,
-                          ht_bytes state,
-                          char why[HTE_KEY_MAX])
-{
-    uint32_t stamp =
-        type->form != NULL && state.len > 0 ? hte_stamp_of(state) : 0;
-
-    if (stamp != 0 && stamp > type->form->version) {
-        (void)snprintf(why, HTE_KEY_MAX,
-                       "its state has version %u, and this code has version %u",
-                       stamp, type->form->version);
-        return true;
-    }
-    if (type->form != NULL && state.len > 0 && stamp < type->oldest) {
-        (void)snprintf(why, HTE_KEY_MAX,
-                       "its state has version %u, and this code reads states "
-                       "from version %u on",
-                       stamp, type->oldest);
-        return true;
-    }
-    return false;
-}
-
 bool hte_state_is_outdated(const struct hte_type *type,
                            ht_bytes state,
                            char why[HTE_KEY_MAX])

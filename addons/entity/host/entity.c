@@ -5,9 +5,9 @@
  * The entity manager, an actor that each node has once, keeps a copy of the
  * entity's data with all changes that the entity's actor has made.  So that
  * actor may end at any time, and its successor starts from the copy. */
-#include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/data_ops.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 #include "base/text/utf8.h"
 
@@ -132,7 +132,8 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
 void hte_entity_lose(struct hte_entity *e)
 {
     if (e->job != NULL) {
-        hte_job_end(e, OUTCOME(AGAIN), "its owner has given it up");
+        e->manager->data_ops->job_end(e, OUTCOME(AGAIN),
+                                      "its owner has given it up");
     }
     hte_piece_drop(e);
     hte_posts_free(e);
@@ -558,7 +559,7 @@ void hte_entity_step(struct hte_entity *e)
         hte_dedupe_shrink(e);
     }
     if (e->job != NULL && is_trusted(e)) {
-        hte_job_step(e);
+        e->manager->data_ops->job_step(e);
         if (e->shard == NULL) {
             return;
         }

@@ -16,7 +16,6 @@
  *
  * If the backend is the key-value store itself, it is not checked.  A node that
  * cannot reach that store loses its lease, and so its entities, anyway. */
-#include "addons/entity/data/review.h"
 #include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "addons/store/kv/request/error.h"
@@ -115,7 +114,7 @@ static void describe(const struct hte_type *type, char *text, size_t size)
 
     if (type->health.state == HTE_WRONG && !is_wrong(type)) {
         (void)hti_utf8_format(text, size, "this node's code is refused: %s",
-                              hte_refusal_of(type));
+                              type->refusal);
     } else if (type->health.state == HTE_WRONG) {
         (void)hti_utf8_format(
             text, size,
@@ -157,10 +156,10 @@ void hte_health_step(struct hte_type *type)
     struct hte_health *health = &type->health;
     enum hte_health_state before = health->state;
 
-    health->state = is_wrong(type) || hte_refusal_of(type) != NULL ? HTE_WRONG
-                    : health->rounds >= LOST_ROUNDS                ? HTE_LOST
-                    : health->identity[0] != '\0'                  ? HTE_USABLE
-                                                  : HTE_UNCHECKED;
+    health->state = is_wrong(type) || type->refusal != NULL ? HTE_WRONG
+                    : health->rounds >= LOST_ROUNDS         ? HTE_LOST
+                    : health->identity[0] != '\0'           ? HTE_USABLE
+                                                            : HTE_UNCHECKED;
     if (health->state == before) {
         return;
     }

@@ -18,10 +18,10 @@
  * scheduled time. */
 #include <inttypes.h>
 
-#include "addons/entity/data/data.h"
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/data_ops.h"
 #include "addons/entity/state/tally.h"
 #include "base/text/utf8.h"
 

@@ -11,10 +11,10 @@
  *   EMPTY    It owns no shard, and waits briefly until the casts (one-way
  *            messages) that it has sent to entities are delivered.
  *   GONE     It has left. */
-#include "addons/entity/data/review.h"
 #include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/data_ops.h"
 #include "addons/store/kv/request/client.h"
 
 #define CASTS_MS 2000 /* how long an EMPTY node waits for its casts */

@@ -27,9 +27,9 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/data_ops.h"
 #include "addons/entity/state/tally.h"
 #include "base/text/utf8.h"
 

@@ -25,11 +25,10 @@
 #include <hardtack/metrics.h>
 #include <inttypes.h>
 
-#include "addons/entity/data/data.h"
-#include "addons/entity/data/review.h"
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/data_ops.h"
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/error.h"
 #include "base/text/utf8.h"
@@ -271,7 +270,7 @@ take_key(struct hte_type *type, const char *key, const ht_kv_event *event)
     } else if (strcmp(key, "storage") == 0) {
         take_storage(type, event);
     } else if (strcmp(key, "pause") == 0) {
-        hte_pause_take(type, event);
+        type->manager->data_ops->pause_take(type, event);
     } else if (strncmp(key, "node/", 5) == 0) {
         take_member(type, key + 5, event);
     } else if ((shard = numbered(type, key, "pin/")) != NULL) {
@@ -384,7 +383,7 @@ static void type_free(struct hte_type *type)
             free(type->shards[i]);
         }
     }
-    hte_review_fini(type);
+    type->manager->data_ops->review_fini(type);
     free(type->shards);
     free(type->isolation);
     free(type);

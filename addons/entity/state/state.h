@@ -273,6 +273,9 @@ struct hte_type {
      * (data/review.h).  Both are NULL if the code has no form. */
     struct hte_form *form;
     struct hte_changes *changes;
+    /* Why that code is refused, or NULL, and whether it is being reviewed. */
+    const char *refusal;
+    bool in_review;
     /* A state below this version needs a migration that the code lacks. */
     uint32_t oldest;
     /* NULL unless the type's code runs in a subprocess.
@@ -407,6 +410,7 @@ struct hte_manager {
 
     /* The subprocesses (subprocess/parent/). */
     const struct hte_process_ops *process_ops;
+    const struct hte_data_ops *data_ops;
     _Atomic size_t event_bytes; /* of the processes' events that wait */
     LIST_HEAD(, hte_subprocess) subprocesses;
     struct hte_process *processes; /* by number */

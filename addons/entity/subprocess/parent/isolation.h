@@ -54,7 +54,8 @@ struct hte_offer {
     struct hte_wire_offer is; /* without its description */
     const ProtobufCService *service;
     struct hte_form *form; /* NULL if the process has sent none */
-    bool is_reviewed;      /* its form has passed */
+    bool in_review;
+    bool is_reviewed; /* its form has passed */
     /* The program has made the offer after it had said that it was ready. */
     bool late;
     char name[HTE_TYPE_MAX + 1];

@@ -11,10 +11,10 @@
  *              The node gives up the shards.
  *
  * The next promoted process that offers the type makes it READY again. */
-#include "addons/entity/data/review.h"
 #include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/data_ops.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 
 #define OFFERS_MAX 1024
@@ -143,7 +143,7 @@ static bool check(const struct hte_offer *offer)
             process, "the type %s is hosted by %s already", type->name,
             isolation != NULL ? isolation->subprocess->name : "the node");
     } else if (offer->is.spec.version < isolation->version &&
-               hte_refusal_of(type) == NULL) {
+               type->refusal == NULL) {
         hte_process_refuse(process,
                            "the type %s has version %u, but its entities have "
                            "run with version %u",
@@ -223,6 +223,7 @@ on_reviewed(void *arg, enum hte_review_event event, const char *text)
         return;
     }
     process->unchecked--;
+    offer->in_review = false;
     offer->is_reviewed = text == NULL;
     if (text != NULL) {
         hte_process_fail(process, "%s", text);
@@ -243,10 +244,11 @@ static bool review(struct hte_offer *offer)
         hte_form_equals(offer->form, type->form)) {
         return false;
     }
-    if (type->changes != NULL && type->changes->offered.form == offer->form) {
+    if (offer->in_review) {
         return true;
     }
-    if (hte_review_offer(type, offer, on_reviewed)) {
+    if (type->manager->data_ops->review_offer(type, offer, on_reviewed)) {
+        offer->in_review = true;
         offer->process->unchecked++;
     } else {
         hte_process_fail(offer->process,
@@ -364,7 +366,7 @@ static ht_err host(struct hte_isolation *isolation, struct hte_offer *offer)
     }
     err = hte_type_host(isolation->type, &spec, offer->is.storage);
     if (err == HT_OK) {
-        hte_review_adopt(
+        offer->process->manager->data_ops->review_adopt(
             isolation->type,
             offer->form != NULL ? hte_form_unpack(offer->form->packed) : NULL,
             offer->is_reviewed);
@@ -562,7 +564,7 @@ void hte_offers_free(struct hte_process *process)
             hte_version_changed(type->isolation);
         }
         if (type != NULL) {
-            hte_review_cancel(type, offer);
+            type->manager->data_ops->review_cancel(type, offer);
         }
         next = offer->hh.next;
         hte_form_free(offer->form);

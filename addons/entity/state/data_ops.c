@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* data_ops.c - implements the conditions of data_ops.h. */
+#include "addons/entity/state/data_ops.h"
+
+#include "base/text/utf8.h"
+
+bool hte_data_is_served(const struct hte_type *type, char why[HTE_KEY_MAX])
+{
+    const struct hte_member *m;
+
+    TAILQ_FOREACH (m, &type->members, link) {
+        if (!m->serves_data) {
+            (void)hti_utf8_format(why, HTE_KEY_MAX,
+                                  "all hosts of %s need release 0.4.0 or later "
+                                  "for this, and %s is older",
+                                  type->name, m->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool hte_state_is_foreign(const struct hte_type *type,
+                          ht_bytes state,
+                          char why[HTE_KEY_MAX])
+{
+    uint32_t stamp =
+        type->form != NULL && state.len > 0 ? hte_stamp_of(state) : 0;
+
+    if (stamp != 0 && stamp > type->form->version) {
+        (void)snprintf(why, HTE_KEY_MAX,
+                       "its state has version %u, and this code has version %u",
+                       stamp, type->form->version);
+        return true;
+    }
+    if (type->form != NULL && state.len > 0 && stamp < type->oldest) {
+        (void)snprintf(why, HTE_KEY_MAX,
+                       "its state has version %u, and this code reads states "
+                       "from version %u on",
+                       stamp, type->oldest);
+        return true;
+    }
+    return false;
+}

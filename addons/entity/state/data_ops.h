@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* data_ops.h - what the lower modules of the entity manager know of the module
+ * data/, which stands above them: the callbacks by which they tell it of
+ * events, and the conditions that it puts on their work.
+ *
+ * Thread: the manager's actor. */
+#ifndef HTE_ENTITY_STATE_DATA_OPS_H
+#define HTE_ENTITY_STATE_DATA_OPS_H
+
+#include "addons/entity/form/form.h"
+#include "addons/entity/state/state.h"
+
+#define OUTCOME(name) HARDTACK__ENTITY__OUTCOME__IS__##name
+
+struct hte_offer;
+
+enum hte_review_event {
+    HTE_REVIEW_WARNS,
+    HTE_REVIEW_REFUSES, /* only in a trial, whose review goes on after it */
+    HTE_REVIEW_ENDS     /* the text is the reason of a refusal, or NULL */
+};
+typedef void (*hte_review_fn)(void *arg,
+                              enum hte_review_event event,
+                              const char *text);
+
+/* Each member is the function of data/data.h or data/review.h that has its name
+ * with the prefix hte_. */
+struct hte_data_ops {
+    void (*job_loaded)(struct hte_job *job, const Stored *stored);
+    void (*job_step)(struct hte_entity *e);
+    void (*job_end)(struct hte_entity *e,
+                    Hardtack__Entity__Outcome__Is is,
+                    const char *why);
+    void (*pause_take)(struct hte_type *type, const ht_kv_event *event);
+    void (*review_adopt)(struct hte_type *type,
+                         struct hte_form *form,
+                         bool is_reviewed);
+    bool (*review_offer)(struct hte_type *type,
+                         struct hte_offer *offer,
+                         hte_review_fn fn);
+    void (*review_cancel)(struct hte_type *type, const void *arg);
+    void (*review_fini)(struct hte_type *type);
+};
+
+static inline bool hte_changes_are(const struct hte_manager *manager,
+                                   const char *word)
+{
+    return strcmp(manager->changes, word) == 0;
+}
+
+/* Returns whether the node must wait with its registration for the type. */
+static inline bool hte_awaits_review(const struct hte_type *type)
+{
+    return type->in_review && type->refusal == NULL;
+}
+
+/* Returns whether this node has opened the shard before its type was paused. */
+static inline bool hte_pause_closes(const struct hte_shard *shard)
+{
+    return shard->held < shard->type->pause.since;
+}
+
+/* Returns whether all hosts of the type have the service Data.  Otherwise it
+ * writes a sentence that names an older host to why. */
+bool hte_data_is_served(const struct hte_type *type, char why[HTE_KEY_MAX]);
+/* Returns whether the type's code cannot use a stored state, even with its
+ * migration.  If so, it writes the reason to why. */
+bool hte_state_is_foreign(const struct hte_type *type,
+                          ht_bytes state,
+                          char why[HTE_KEY_MAX]);
+
+#endif /* HTE_ENTITY_STATE_DATA_OPS_H */
