@@ -11,6 +11,7 @@
 #include "actor/sched/timer.h"
 #include "actor/trace/trace.h"
 #include "base/text/term_mark.h"
+#include "base/text/user_mark.h"
 
 /* The watchdog may read the label and the name of the message while a handoff
  * is allowed.  So they change only while the thread holds its scheduler.  Other
@@ -144,7 +145,9 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
 
     hti_thread.user = (ht_bytes){0};
     err = deliver(self, msg, user);
-    free((void *)(uintptr_t)user.data);
+    if (!hti_is_vouching(user)) {
+        free((void *)(uintptr_t)user.data);
+    }
     return err;
 }
 

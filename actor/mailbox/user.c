@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* user.c - attaches the user of a gateway's client to messages, and tells a
- * handler the user of its message.  base/text/user_mark.h has the format. */
+ * handler the user of its message.  It does the same with a sender's word that
+ * it vouches for a message.  base/text/user_mark.h has the format. */
 #include <hardtack/layer.h>
 #include <stdlib.h>
 
@@ -8,12 +9,22 @@
 #include "actor/sched/sched.h"
 #include "base/text/user_mark.h"
 
+/* This is the only metadata of a thread that is not allocated. */
+static const char vouching[] = HTI_USER_MARK "\0";
+
+static void free_user(void)
+{
+    if (hti_thread.user.data != vouching) {
+        free((void *)(uintptr_t)hti_thread.user.data);
+    }
+}
+
 ht_err ht_send_for_user(const char *user)
 {
     size_t size = user != NULL ? strlen(user) + 1 : 0;
     char *metadata;
 
-    free((void *)(uintptr_t)hti_thread.user.data);
+    free_user();
     hti_thread.user = (ht_bytes){0};
     if (size <= 1) {
         return HT_OK;
@@ -29,9 +40,25 @@ ht_err ht_send_for_user(const char *user)
     return HT_OK;
 }
 
+void ht_send_vouched(bool on)
+{
+    free_user();
+    hti_thread.user =
+        on ? (ht_bytes){vouching, sizeof(vouching)} : (ht_bytes){0};
+}
+
+static ht_bytes metadata_of(const ht_actor *self)
+{
+    return hti_is_current(self) && self->served != NULL ? self->served->metadata
+                                                        : (ht_bytes){0};
+}
+
 const char *ht_current_user(const ht_actor *self)
 {
-    return hti_is_current(self) && self->served != NULL
-               ? hti_user_of(self->served->metadata)
-               : NULL;
+    return ht_is_vouched(self) ? NULL : hti_user_of(metadata_of(self));
+}
+
+bool ht_is_vouched(const ht_actor *self)
+{
+    return hti_is_vouching(metadata_of(self));
 }

@@ -454,6 +454,7 @@ static ht_err run_request(struct hte_manager *manager,
     if (request == NULL) {
         return HT_EARGS;
     }
+    request->vouched = request->vouched && ht_is_vouched(manager->self);
     do_request(manager, request, caller);
     hti_free(request);
     return HT_OK;
@@ -473,6 +474,7 @@ static void to_entity(struct hte_manager *manager,
     request.method = hte_lend(ht_msg_variant(msg));
     request.args = hte_binary(ht_msg_args(msg));
     request.user = user_of_message(manager);
+    request.vouched = ht_is_vouched(manager->self);
     if (is_offer) {
         hte_front_offer(manager, &request, caller);
     } else {

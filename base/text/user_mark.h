@@ -2,6 +2,10 @@
 /* user_mark.h - recognises the metadata in which a message names the user of a
  * gateway's client.  That metadata is the mark, the user and a NUL.
  *
+ * With an empty user, it says that the sender vouches for the message
+ * (ht_send_vouched()).  The entities and Python actors of release 0.4.0 take
+ * that for no user.
+ *
  * Programs never see it as metadata, and cannot set it.  It is not sent to a
  * peer or a subprocess that does not know the mark, because a worker pool there
  * would take it for the message's key. */
@@ -25,6 +29,13 @@ static inline const char *hti_user_of(ht_bytes metadata)
                    text[metadata.len - 1] == '\0'
                ? text + sizeof(HTI_USER_MARK)
                : NULL;
+}
+
+static inline bool hti_is_vouching(ht_bytes metadata)
+{
+    const char *user = hti_user_of(metadata);
+
+    return user != NULL && user[0] == '\0';
 }
 
 /* Returns the metadata, or no metadata if it names a user. */

@@ -6,11 +6,13 @@
 
 #include "actor/trace/state.h"
 #include "base/data/bytes.h"
+#include "base/text/user_mark.h"
 #include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
 /* The sender and names are Hardtack extensions: they are ignored in a ractor
- * node's messages.  The view may point to trace_room. */
+ * node's messages.  A restricted node cannot vouch for a message.  The view may
+ * point to trace_room. */
 static void view_of(struct hti_link *link,
                     const struct hti_wire_cast *m,
                     struct hti_buf *owner,
@@ -20,6 +22,10 @@ static void view_of(struct hti_link *link,
     ret->variant = m->variant;
     ret->args = m->what;
     ret->metadata = m->metadata;
+    if (hti_is_vouching(m->metadata) &&
+        (atomic_load(&link->rights.word) & HTI_MAY_ALL) == 0) {
+        ret->metadata = (ht_bytes){0};
+    }
     ret->to_name = link->hardtack ? m->to_name : (ht_bytes){NULL, 0};
     ret->to = m->to;
     ret->from = link->hardtack ? m->from : 0;

@@ -122,10 +122,23 @@ HT_API uint32_t ht_send_as(uint32_t sender);
  * Makes `user`, which is copied, the ht_current_user() of the calls and casts
  * that this thread sends from now on, or of its next ht_layer_handle().  NULL
  * and "" end that, and cannot fail.  End it before the callback returns or
- * waits, and do not send to a destination that has several tries meanwhile.
- * Returns HT_OK or HT_ENOMEM.
+ * waits.  Returns HT_OK or HT_ENOMEM.
  */
 HT_API ht_err ht_send_for_user(const char *user);
+/**
+ * While `on` is true, this thread vouches for the calls and casts that it
+ * sends, or for its next ht_layer_handle().  That tells the receiver that the
+ * program itself has written the arguments, and has not passed on the bytes of
+ * a client.  It takes the place of a user, and must end as ht_send_for_user()
+ * does.
+ */
+HT_API void ht_send_vouched(bool on);
+/**
+ * Returns whether the sender has vouched for the message that self is handling.
+ * A gateway never does, and the word of a node whose rights are restricted does
+ * not count.
+ */
+HT_API bool ht_is_vouched(const ht_actor *self);
 
 /* ---- letters ------------------------------------------------------------ */
 

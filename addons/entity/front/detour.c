@@ -47,10 +47,12 @@ void hte_detour_call(struct hte_manager *manager,
                                                             : HT_OK;
 
     if (err == HT_OK) {
+        ht_send_vouched(ht_is_vouched(manager->self));
         err = ht_call_name_async(manager->self, wrapped->to, HT_ENTITIES,
                                  HTE_REQUEST, wrapped->args.data,
                                  wrapped->args.len, HT_INFINITE, pass_back,
                                  (void *)(uintptr_t)call.id, NULL);
+        ht_send_vouched(false);
     }
     if (err != HT_OK) {
         pass_back(manager->self, &(ht_reply){.err = err, .reason = ""},

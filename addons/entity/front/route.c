@@ -140,9 +140,11 @@ ht_err hte_route_call(struct hte_pending_call *pending,
     route->used_ms = hte_now(manager);
     message->generation = route->generation;
     sender = hte_send_for(pending->call_queue->name);
+    ht_send_vouched(message->vouched);
     err = call(manager,
                pack(route->host, route->via, HTE_REQUEST, &message->base),
                HT_INFINITE, on_reply, pending, &pending->flight);
+    ht_send_vouched(false);
     (void)ht_send_as(sender);
     route->broken |= err == HT_ENOCONN;
     if (err == HT_OK) {

@@ -69,7 +69,9 @@ static struct hte_letter *call_letter(const Request *message,
         letter->data.len = len;
         letter->call.traced = true;
     }
-    return hte_letter_add_user(letter, message->user);
+    return message->user[0] != '\0' || message->vouched
+               ? hte_letter_add_user(letter, message->user)
+               : letter;
 }
 
 /* A repetition may have been done by another host, or before its caller lost

@@ -460,8 +460,10 @@ static ht_err handle(ht_actor *self,
         answered(self, letter->number, &(ht_reply){.reason = ""});
         return HT_OK;
     }
-    if (letter->call.has_user &&
-        ht_send_for_user(hte_letter_user(letter)) != HT_OK) {
+    if (letter->call.has_user && hte_letter_user(letter)[0] == '\0') {
+        ht_send_vouched(true);
+    } else if (letter->call.has_user &&
+               ht_send_for_user(hte_letter_user(letter)) != HT_OK) {
         return HT_ENOMEM;
     }
     if (letter->call.traced) {

@@ -101,7 +101,8 @@ struct hte_letter *hte_letter_new(enum hte_letter_kind kind,
                                   ht_bytes data);
 struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
                                    const ProtobufCMessage *message);
-/* Replaces a call's letter by one that also has the user, unless that is "".
+/* Replaces a call's letter by one that also has the user.  The user "" says
+ * that the caller has vouched for the call (ht_send_vouched()).
  * Returns NULL, and frees the letter, without memory.  letter may be NULL. */
 struct hte_letter *hte_letter_add_user(struct hte_letter *letter,
                                        const char *user);

@@ -68,7 +68,7 @@ struct hte_letter *hte_letter_add_user(struct hte_letter *letter,
     struct hte_letter *longer;
     size_t at, size;
 
-    if (letter == NULL || user[0] == '\0') {
+    if (letter == NULL) {
         return letter;
     }
     at = user_offset(letter);
