@@ -62,11 +62,13 @@ PACKED: int
 MARKER: int
 PAIRS: int
 NOTED: int
+MADE: int
 VALIDATED: int
 # The kinds of event.
 REPLY: int
 MESSAGE: int
 POSTED: int
+VOUCHED: int
 WAKE: int
 MIGRATE: int
 CANCEL: int
@@ -111,6 +113,7 @@ def message_type(
     factory: Callable[..., Any] | None,
     restorer: Callable[..., Any] | None,
     is_box: bool,
+    notary: object = None,
     /,
 ) -> MessageType:
     """Makes a type without fields, so that other types can refer to it."""
@@ -126,16 +129,21 @@ def enum_type(
     /,
 ) -> EnumType: ...
 def encode(
-    message: MessageType, value: Any, keeps_unknown: bool = False, /
+    message: MessageType, value: Any, keeps_unknown: bool = False, notes_instances: bool = False, /
 ) -> bytes: ...
 def decode(
     message: MessageType,
     data: bytes,
     keeps_unknown: bool = False,
     restores: bool = False,
+    is_vouched: bool = False,
+    made: list[str] = ...,
     /,
 ) -> Any:
-    """With `restores`, an object gets the values that were saved, whatever its constructor does."""
+    """With `restores`, an object gets the values that were saved, whatever its constructor does.
+
+    `made` gets the names of the nested fields that a default_factory has filled.
+    """
 
 def check(message: MessageType, data: bytes, /) -> None:
     """Raises a ValueError if the library would refuse or cut a string of the message."""
@@ -195,6 +203,7 @@ def ask(
     timeout_ms: int,
     trace: bytes | None,
     sender: int,
+    is_vouched: bool,
     verb: int,
     pid: int,
     token: int,
@@ -217,6 +226,7 @@ def stream_open(
     timeout_ms: int,
     trace: bytes | None,
     sender: int,
+    is_vouched: bool,
     /,
 ) -> int: ...
 def stream_close(bridge: Bridge, stream: int, /) -> None: ...

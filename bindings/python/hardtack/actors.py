@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from . import _native, described, exits, hints, schema, service
+from .arguments import warn_once
 from .limits import Limited, check_otherwise
 from .link import Effect, Seconds, check_name, current, milliseconds, publication
 from .restorer import default_of
@@ -219,7 +220,8 @@ class Shape:
 
         Each entity gets its own copy of a default, or its own result of a default_factory.
         """
-        stored = vars(_native.decode(self.state.native, data, True, True))
+        nested: list[str] = []
+        stored = vars(_native.decode(self.state.native, data, True, True, False, nested))
         vars(entity).pop("_hardtack_unknown", None)
         made = {
             name: factory()
@@ -234,6 +236,9 @@ class Shape:
             }
         )
         vars(entity).update(copied | made | stored)
+        # Reading a new entity must not store it, unless its nested defaults really differ from load to load.
+        if nested and (data or stored != vars(_native.decode(self.state.native, data, True, True))):
+            return False
         return all(value == self.defaults[name] for name, value in made.items())
 
     def save(self, entity: "Served") -> bytes:
@@ -300,6 +305,17 @@ def _otherwise_of(
     otherwise = shape_of(type(entity)).service.method(limits.otherwise.__name__)
     check_otherwise(target, otherwise, data)
     return otherwise.name
+
+
+def _warn_of_taken_keywords(target: service.MethodType, given: int, **keywords: object) -> None:
+    """Warns if post() keeps a keyword that was perhaps meant for the method.  That has `given` positional arguments."""
+    passed = target.positional[:given] if isinstance(target, service.HintedMethod) else []
+    for field in target.request.fields:
+        if keywords.get(field.name) and field.name not in passed:
+            warn_once(
+                f"post() takes {field.name}= for itself, so the parameter {field.name} of "
+                f"{target.attribute or target.name}() does not get it.  Pass that argument by its position."
+            )
 
 
 class _NodeAttribute:
@@ -499,6 +515,8 @@ class Entity(Served):
             raise TypeError(
                 f"post() needs a method of this entity or of node.entity(), not {method!r}"
             )
+        if name or after or every:
+            _warn_of_taken_keywords(target, len(args), name=name, after=after, every=every)
         data, every_ms = (
             target.encode_request(args, fields),
             milliseconds(every, "every"),

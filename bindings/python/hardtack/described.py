@@ -210,7 +210,7 @@ class ProtobufMethod(MethodType):
     def decode_reply(self, data: bytes) -> Any:
         return self.reply_class.FromString(data)
 
-    def invoke(self, handler: object, data: bytes, is_post: bool = False) -> Any:
+    def invoke(self, handler: object, data: bytes, is_post: bool = False, is_vouched: bool = False) -> Any:
         return getattr(handler, self.attribute)(self.request_class.FromString(data))
 
     def encode_reply(self, value: Any) -> bytes:

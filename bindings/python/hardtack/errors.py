@@ -257,6 +257,19 @@ def number(cls: type[Error]) -> int:
     return _native.ERRORS.get(cls.code, _native.ERRORS[Error.code])[0]
 
 
+def _print_without_attributes(cls: type[Error]) -> None:
+    """Makes a received error print the text that has travelled.  The class's own methods may need attributes."""
+    for name in "__str__", "__repr__":
+        own, plain = getattr(cls, name), getattr(Exception, name)
+        if own is not plain and not hasattr(own, "_hardtack_prints"):
+
+            def prints(self: Error, own: Any = own, plain: Any = plain) -> Any:
+                return (plain if self._received else own)(self)
+
+            vars(prints)["_hardtack_prints"] = True
+            setattr(cls, name, prints)
+
+
 def from_code(code: int, data: bytes, context: str = "") -> Error:
     """Makes the exception for an error of the library or of another actor."""
     reason = data.decode(errors="replace")
@@ -267,6 +280,7 @@ def from_code(code: int, data: bytes, context: str = "") -> Error:
         cls = None  # The program's class only shares its name with the one that was raised.
     if raised and cls:
         # The class's own __init__ may want arguments that did not travel.
+        _print_without_attributes(cls)
         error = cls.__new__(cls)
         error.args = (raised[2],) if raised[2] else ()
     elif raised and refusal:

@@ -4,6 +4,7 @@
 A hint must mean the same whether Python evaluates it at once, keeps it as a string (PEP 563), or evaluates it at its
 first use (PEP 649).  typing.get_type_hints() does not give that: it evaluates hints that nobody needs, lets a method
 `list` hide the built-in type, and does not see the classes that are defined in a class or in a function.
+So the hint of an attribute such as `_cache` may name a type that is imported only for a type checker.
 """
 
 import ast

@@ -18,7 +18,7 @@ from concurrent.futures import Executor
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from . import _native, described, errors, exits, schema
-from .service import MethodType, ServiceType
+from .service import MethodType, ServiceType, warn_of_excluded
 
 if TYPE_CHECKING:
     from .kinds import Recipe
@@ -30,7 +30,7 @@ Effect: TypeAlias = "_native._Effect"
 Result: TypeAlias = tuple[int, bytes]  # an ht_err, and the reply or the reason
 INFINITE = 2**32 - 1
 CLOSED: Result = (errors.number(errors.Closed), b"the node is closed")
-REPLY, MESSAGE = _native.REPLY, _native.MESSAGE
+REPLY, MESSAGE, VOUCHED = _native.REPLY, _native.MESSAGE, _native.VOUCHED
 
 
 class Call:
@@ -42,6 +42,7 @@ class Call:
         "deadline",
         "effects",
         "id",
+        "is_vouched",
         "method",
         "pid",
         "queued",
@@ -75,6 +76,7 @@ class Call:
         self.effects: list[Effect] | None = None  # of an entity, while its handler runs
         self.task: asyncio.Task[Any] | None = None  # set when the handler has begun
         self.cancelled = False
+        self.is_vouched = False  # A trusted Python program has written the arguments.
         self.user: bytes | None = None  # of the gateway's client that has sent it
         self.queued: bytes | None = None  # for judge(), if overload may refuse it
         self.started = b""  # the state that judge() has then returned
@@ -178,6 +180,7 @@ def encoded(message: Any) -> tuple[schema.MessageType, bytes]:
 
 def publication(group: str, message: Any) -> Effect:
     form, data = encoded(message)
+    warn_of_excluded(form)
     return (
         _native.PUBLISH,
         form.native,
@@ -269,9 +272,9 @@ class Link:
                     future = self._futures.pop(id, None)
                     if future is not None:
                         future.deliver((code, data))
-                elif kind == MESSAGE:
+                elif kind in (MESSAGE, VOUCHED):
                     self.runners[pid].receive(
-                        id, code, data, left_ms, trace, user=user, queued=queued
+                        id, code, data, left_ms, trace, user=user, queued=queued, is_vouched=kind == VOUCHED
                     )
                 elif kind == _native.POSTED:
                     self.runners[pid].receive(
@@ -411,6 +414,7 @@ class Link:
                 ms,
                 trace,
                 self.sender(),
+                method is not None and method.has_models,
                 verb,
                 pid,
                 token,

@@ -43,6 +43,11 @@ def fields_of(cls: Any) -> Iterator[tuple[str, Any, Any]]:
             yield name, hint, _needs_other_fields(info) or info.get_default(call_default_factory=True)
 
 
+def bad_arguments(where: str, error: Any) -> BadArguments:
+    """Converts a ValidationError."""
+    return BadArguments("; ".join(".".join(map(str, (where, *e["loc"]))) + f": {e['msg']}" for e in error.errors()))
+
+
 class Maker:
     """Makes the objects of one model."""
 
@@ -65,8 +70,7 @@ class Maker:
         except ValueError as error:
             if not hasattr(error, "errors"):
                 raise
-            faults = (".".join(map(str, (self._cls.__name__, *e["loc"]))) + f": {e['msg']}" for e in error.errors())
-            raise BadArguments("; ".join(faults)) from None
+            raise bad_arguments(self._cls.__name__, error) from None
 
     def restore(self, values: dict[str, Any], saved: list[str]) -> Any:
         """Runs no validator.  model_construct() would run model_post_init(), which may change the values."""

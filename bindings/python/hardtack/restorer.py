@@ -23,6 +23,14 @@ def default_of(field: "dataclasses.Field[Any]") -> Any:
     return field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
 
 
+def factory_fields(cls: Any) -> set[str]:
+    """Returns the names of the fields of a dataclass or a model that have a default_factory."""
+    if models.is_model(cls):
+        return {name for name, info in cls.model_fields.items() if info.default_factory is not None}
+    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
+    return {field.name for field in fields if field.default_factory is not dataclasses.MISSING}
+
+
 def has_own_constructor(cls: type) -> bool:
     """Returns False if making an object only stores the arguments."""
     code = getattr(inspect.getattr_static(cls, "__init__"), "__code__", None)
@@ -32,7 +40,7 @@ def has_own_constructor(cls: type) -> bool:
     return not is_generated or hasattr(cls, "__post_init__") or (any(setters) and not is_frozen)
 
 
-class _Snapshot:
+class Snapshot:
     """The contents of all lists, sets, dicts, dataclasses and models within some values.
 
     It puts them back in place, so that a cache which refers to one of them stays right.
@@ -55,7 +63,7 @@ class _Snapshot:
                 self.copies.append((value, dict(value)))
                 todo += value.values()
             elif models.is_model(type(value)):
-                todo.append(vars(value))
+                todo += vars(value), value.model_fields_set
             elif dataclasses.is_dataclass(value):
                 fields = {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
                 self.copies.append((value, fields))
@@ -86,7 +94,7 @@ class Restorer:
 
     def __call__(self, values: dict[str, Any], saved: list[str]) -> Any:
         """`values` lacks the fields that get their default.  `saved` lacks those that the writer did not know."""
-        snapshot = _Snapshot(values.values())
+        snapshot = Snapshot(values.values())
         before = self._encode(values) if snapshot.copies else None
         arguments = {name: value for name, value in values.items() if self._fields[name].init}
         made = self._cls.__new__(self._cls, **arguments)

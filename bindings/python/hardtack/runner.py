@@ -150,9 +150,10 @@ class Runner:
         is_post: bool = False,
         user: bytes | None = None,
         queued: bytes | None = None,
+        is_vouched: bool = False,
     ) -> None:
         call = (Post if is_post else Call)(self, id, self.methods[method], data, left_ms, trace)
-        call.user, call.queued = user, queued
+        call.user, call.queued, call.is_vouched = user, queued, is_vouched
         if id:
             self._calls[id] = call
         self._waiting.append(call)
@@ -309,7 +310,7 @@ class Runner:
     def _run_inline(self, call: Call) -> None:
         try:
             self._begin(call)
-            value = call.method.invoke(self.served, call.data, type(call) is Post)
+            value = call.method.invoke(self.served, call.data, type(call) is Post, call.is_vouched)
             self._succeed(call, call.method.encode_reply(value))
         except BaseException as error:
             self._fail(call, error, _native.ANSWER)
@@ -323,9 +324,9 @@ class Runner:
             if self._must_wake:
                 await self._wake(call)
             if method.is_async:
-                value = await method.invoke(self.served, call.data, type(call) is Post)
+                value = await method.invoke(self.served, call.data, type(call) is Post, call.is_vouched)
             else:
-                value = await self._run_plain(method.invoke, self.served, call.data, type(call) is Post)
+                value = await self._run_plain(method.invoke, self.served, call.data, type(call) is Post, call.is_vouched)
             self._succeed(call, method.encode_reply(value))
         except BaseException as error:
             self._fail(call, error, _native.ANSWER)
@@ -361,7 +362,7 @@ class Runner:
     # ---- streams -------------------------------------------------------------
 
     async def _items(self, call: Call) -> AsyncGenerator[Any, None]:
-        generator = call.method.invoke(self.served, call.data)
+        generator = call.method.invoke(self.served, call.data, False, call.is_vouched)
         try:
             while (item := await self._run_plain(next, generator, _END)) is not _END:
                 yield item
@@ -378,7 +379,7 @@ class Runner:
             if call.cancelled:
                 raise asyncio.CancelledError
             self._begin(call)
-            items = method.invoke(self.served, call.data) if method.is_async else self._items(call)
+            items = method.invoke(self.served, call.data, False, call.is_vouched) if method.is_async else self._items(call)
             async with contextlib.aclosing(items):
                 async for item in items:
                     await self._write(call, method.encode_reply(item))

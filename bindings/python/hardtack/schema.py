@@ -16,8 +16,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Annotated, Any
 
 from . import _native, conversions, defaults, hints, models
+from .arguments import Notary
 from .conversions import UNCHANGED, Conversion
-from .restorer import Restorer, default_of, has_own_constructor
+from .restorer import Restorer, default_of, factory_fields, has_own_constructor
 
 # These are in the order of protobuf-c's ProtobufCType and ProtobufCLabel.
 KINDS = (
@@ -137,11 +138,13 @@ class MessageType:
         restorer: Callable[..., Any] | None = None,
         *,
         is_box: bool = False,
+        notary: Notary | None = None,
     ) -> None:
         self.name = name
         self.owner = cls  # the class that declares the defaults of the fields
+        self._made = factory_fields(cls)
         self.fields: list[FieldType] = []
-        self.native = _native.message_type(name, cls, factory, restorer, is_box)
+        self.native = _native.message_type(name, cls, factory, restorer, is_box, notary)
         if isinstance(restorer, Restorer):
             restorer.message = self.native
 
@@ -166,7 +169,7 @@ class MessageType:
                 f.number,
                 KINDS.index(f.kind),
                 LABELS.index(f.label),
-                f.flags,
+                f.flags | (_native.MADE if f.name in self._made else 0),
                 oneofs.setdefault(f.oneof, i) if f.oneof else -1,
                 markers.get(f.name, -1),
                 f.inner.native if f.inner else None,
@@ -332,7 +335,7 @@ def _factory(cls: type) -> Callable[..., Any]:
 def _model_type(cls: type) -> MessageType:
     maker, fields = models.Maker(cls), list(models.fields_of(cls))
     message = _known[cls] = MessageType(
-        full_name(cls), cls, maker.validate, maker.restore
+        full_name(cls), cls, maker.validate, maker.restore, notary=Notary(cls, full_name(cls), maker)
     )  # it may contain itself
     return _define(message, fields, cls.__name__, flags=_native.VALIDATED)
 

@@ -1,18 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
 """Describes a service and its methods, and reads one from the type hints of a class."""
 
+import functools
 import inspect
 import typing
 from collections import abc
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from . import _native, hints, schema
+from . import _native, hints, models, schema
+from .arguments import Constraint, is_constrained, warn_once
 from .errors import NoMethod
 from .schema import EMPTY, NONE, MessageType
 
 HOOKS = ("on_start", "on_stop")
 STREAMS = (abc.AsyncIterator, abc.AsyncGenerator, abc.AsyncIterable, abc.Iterator, abc.Generator, abc.Iterable)
+
+
+def _classes_in(message: MessageType) -> list[Any]:
+    return [found.owner for found in schema.reachable([message]) if isinstance(found, MessageType)]
+
+
+@functools.cache
+def warn_of_excluded(message: MessageType) -> None:
+    """An answer or a publication may go to a browser, and its author expects such a field to stay at home."""
+    for cls in filter(models.is_model, _classes_in(message)):
+        for name in (name for name, info in cls.model_fields.items() if info.exclude is True):
+            warn_once(
+                f"{cls.__qualname__}.{name} has exclude=True, but answers and publications carry it to every client.  "
+                "Send a model that lacks this field."
+            )
 
 
 class MethodType:
@@ -22,7 +39,9 @@ class MethodType:
         self.name, self.request, self.reply = name, request, reply
         self.is_cast = reply.name == NONE.name
         self.is_stream = False  # a description does not say it
+        self.has_models = False  # An argument may be or contain a model of Pydantic.
         # A method that a Python class implements also has these.
+        self.constraints: list[Constraint] = []
         self.attribute = ""
         self.is_async = False
         self.codes: tuple[Any, ...] = ()  # of the function, with and without its decorators
@@ -44,15 +63,20 @@ class MethodType:
     def decode_reply(self, data: bytes) -> Any:
         return _native.decode(self.reply.native, data)
 
-    def invoke(self, handler: object, data: bytes, is_post: bool = False) -> Any:
+    def invoke(self, handler: object, data: bytes, is_post: bool = False, is_vouched: bool = False) -> Any:
         """A caller's arguments must pass their constructors.  Those of a post have passed them before."""
-        return getattr(handler, self.attribute)(**_native.decode(self.request.native, data, False, is_post))
+        fields = _native.decode(self.request.native, data, False, is_post, is_vouched)
+        if self.constraints and not is_post:
+            for constraint in self.constraints:
+                constraint.check(fields)
+        return getattr(handler, self.attribute)(**fields)
 
     def encode_reply(self, value: Any) -> bytes:
         if self.reply is EMPTY or self.reply is NONE:
             if value is not None:
                 raise TypeError(f"{self.attribute} has returned a {type(value).__name__}, but declares no result")
             return b""
+        warn_of_excluded(self.reply)
         return _native.encode(self.reply.native, value)
 
 
@@ -72,6 +96,8 @@ class HintedMethod(MethodType):
         request = schema.define(MessageType(f"{service}{name}Request"), fields, where, requires=True)
         super().__init__(name, request, EMPTY)
         self.implement(attribute, function)
+        self.has_models = any(models.is_model(cls) for cls in _classes_in(request))
+        self.constraints = [Constraint(where, *field[:2]) for field in fields if is_constrained(field[1])]
         self.positional = [p.name for p in parameters if p.kind is p.POSITIONAL_OR_KEYWORD]
         self.needed = {p.name for p in parameters if p.default is p.empty}
         self.reply = schema.result_type(f"{service}{name}Reply", self._result(found.get("return"), where), where)
@@ -96,7 +122,7 @@ class HintedMethod(MethodType):
             if len(fields) != given:
                 twice = next(name for name in self.positional if name in named)
                 raise TypeError(f"{self.attribute} got two values for {twice}")
-        data = _native.encode(self.request.native, fields)
+        data = _native.encode(self.request.native, fields, False, True)
         if not fields.keys() >= self.needed:
             raise TypeError(f"{self.attribute} needs the argument {min(self.needed - fields.keys())}")
         return data
@@ -130,7 +156,7 @@ class EventMethod(MethodType):
         self.implement(attribute, getattr(cls, attribute))
         self._decode = decode
 
-    def invoke(self, handler: object, data: bytes, is_post: bool = False) -> Any:
+    def invoke(self, handler: object, data: bytes, is_post: bool = False, is_vouched: bool = False) -> Any:
         return getattr(handler, self.attribute)(*self._decode(data))
 
 

@@ -58,7 +58,7 @@ class Watch(MethodType):
         self._call = Call(self._runner, 0, self, b"", INFINITE, None)
         self._runner.enqueue(self._call)
 
-    def invoke(self, handler: object, data: bytes, is_post: bool = False) -> Any:
+    def invoke(self, handler: object, data: bytes, is_post: bool = False, is_vouched: bool = False) -> Any:
         return self._callback()
 
     def encode_reply(self, value: Any) -> bytes:

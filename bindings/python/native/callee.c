@@ -200,7 +200,9 @@ void htpy_invoke(ProtobufCService *base,
     }
     event = with_message(
         (struct htpy_event){
-            .kind = ht_entity_is_post(self) ? HTPY_POSTED : HTPY_MESSAGE,
+            .kind = ht_entity_is_post(self) ? HTPY_POSTED
+                    : ht_is_vouched(self)   ? HTPY_VOUCHED
+                                            : HTPY_MESSAGE,
             .pid = ht_self(self).pid,
             .id = call.id,
             .code = (int)method,

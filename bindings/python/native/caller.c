@@ -24,6 +24,7 @@ struct request {
     struct htpy_letter head;
     uint32_t sender; /* for ht_send_as() */
     enum htpy_verb verb;
+    bool is_vouched;
     uint64_t token;
     ht_stream stream;
     ht_trace trace;
@@ -312,12 +313,14 @@ static ht_err run_request(ht_actor *self, void *letter)
     if (r->trace.hops != 0) {
         (void)ht_trace_set(&r->trace);
     }
+    ht_send_vouched(r->is_vouched);
     if (r->verb == HTPY_OFFER || r->verb == HTPY_CAST) {
         refuse(r, hti_dest_offer(ht_actor_node(self), r->to, r->data, r->args,
                                  r->verb == HTPY_CAST));
     } else {
         open_request(self, r);
     }
+    ht_send_vouched(false);
     (void)ht_send_as(sender);
     hti_dest_free(r->to);
     ht_letter_free(r);
@@ -348,12 +351,12 @@ put_argument(uint8_t *at, const struct htpy_type *type, ht_bytes message)
 }
 
 /* The arguments that ask() and stream_open() share. */
-#define ASKED_FORMAT "O&O&sO&O&y#Iz#K"
+#define ASKED_FORMAT "O&O&sO&O&y#Iz#Kp"
 #define ASKED(a)                                                               \
     htpy_to_bridge, &(a).bridge, htpy_to_dest, &(a).to, &(a).method,           \
         htpy_to_type_or_null, &(a).input, htpy_to_type_or_null, &(a).output,   \
         &(a).data, &(a).len, &(a).timeout_ms, &(a).trace, &(a).trace_len,      \
-        &(a).sender
+        &(a).sender, &(a).is_vouched
 struct asked {
     struct htpy_bridge *bridge;
     const ht_dest *to;
@@ -362,6 +365,7 @@ struct asked {
     Py_ssize_t len, trace_len;
     unsigned timeout_ms;
     unsigned long long sender; /* the pid of the actor whose code asks, or 0 */
+    int is_vouched;
 };
 
 /* Returns NULL without memory. */
@@ -377,6 +381,7 @@ static struct request *request_new(const struct asked *a)
         return NULL;
     }
     *r = (struct request){.sender = htpy_sender_id(a->bridge, a->sender),
+                          .is_vouched = a->is_vouched != 0,
                           .output = a->output != NULL ? &a->output->pb : NULL,
                           .to = to};
     to->timeout_ms = a->timeout_ms;
@@ -443,10 +448,12 @@ PyObject *htpy_stream_open(PyObject *module, PyObject *args)
     r = request_new(&a);
     if (r != NULL) {
         (void)ht_trace_set(&r->trace);
+        ht_send_vouched(r->is_vouched);
         err = is_nowhere(r->to)
                   ? HT_ENOPROC
                   : ht_stream_open(a.bridge->node, r->to, r->data, r->args.data,
                                    r->args.len, &stream);
+        ht_send_vouched(false);
         (void)ht_trace_set(NULL);
         hti_dest_free(r->to);
         ht_letter_free(r);

@@ -5,6 +5,7 @@
 #include "bindings/python/native/types.h"
 
 #include "proto/arena.h"
+#include "proto/pb.h"
 #include "proto/validate.h"
 
 /* A message may take this much memory: a base, and more for each byte. */
@@ -14,7 +15,11 @@
 struct decoder {
     struct hti_arena *arena;
     bool keeps_unknown;
-    bool restores; /* see htpy_type.restorer */
+    bool restores;   /* see htpy_type.restorer */
+    bool is_vouched; /* HTPY_INSTANCE_NOTE can be believed */
+    /* A list, or NULL.  It gets the name of each field that the data lacks, and
+     * that a default_factory therefore fills. */
+    PyObject *made;
 };
 
 static PyObject *to_value(struct decoder *d,
@@ -223,7 +228,7 @@ static bool is_noted_empty(const htpy_descriptor *field,
                            const ProtobufCMessage *message)
 {
     uint8_t note[HTPY_VARINT_MAX];
-    size_t len = htpy_note_of(field, note);
+    size_t len = htpy_put_varint(field->id, note);
 
     for (unsigned i = 0; i < message->n_unknown_fields; i++) {
         const ProtobufCMessageUnknownField *one = &message->unknown_fields[i];
@@ -252,20 +257,61 @@ was_saved(const struct htpy_type *type, unsigned i, const void *message)
 
 /* ---- messages ----------------------------------------------------------- */
 
+/* Without a marker, a list or a None that is left out is simply empty. */
+static bool is_made(const struct htpy_type *type, unsigned i)
+{
+    const struct htpy_field *field = &type->fields[i];
+
+    return field->flags & HTPY_MADE &&
+           (field->marker != NULL ||
+            ((field->flags & HTPY_NULLABLE) == 0 &&
+             type->pb.fields[i].label != PROTOBUF_C_LABEL_REPEATED));
+}
+
+static bool put_item(struct decoder *d,
+                     const struct htpy_type *type,
+                     unsigned i,
+                     const void *message,
+                     PyObject *dict)
+{
+    PyObject *value = get_field(d, type, i, message);
+    bool ok =
+        value != NULL && PyDict_SetItem(dict, type->fields[i].name, value) == 0;
+
+    Py_XDECREF(value);
+    return ok;
+}
+
 static PyObject *
 to_dict(struct decoder *d, const struct htpy_type *type, const void *message)
 {
     PyObject *dict = PyDict_New();
 
     for (unsigned i = 0; dict != NULL && i < type->pb.n_fields; i++) {
-        if (!is_left_out(d, type, i, message)) {
-            PyObject *value = get_field(d, type, i, message);
+        bool ok = !is_left_out(d, type, i, message)
+                      ? put_item(d, type, i, message, dict)
+                      : d->made == NULL || !is_made(type, i) ||
+                            PyList_Append(d->made, type->fields[i].name) == 0;
 
-            if (value == NULL ||
-                PyDict_SetItem(dict, type->fields[i].name, value) != 0) {
-                Py_CLEAR(dict);
-            }
-            Py_XDECREF(value);
+        if (!ok) {
+            Py_CLEAR(dict);
+        }
+    }
+    return dict;
+}
+
+/* Returns the lists and optional fields that to_dict() leaves out. */
+static PyObject *
+to_empty(struct decoder *d, const struct htpy_type *type, const void *message)
+{
+    PyObject *dict = PyDict_New();
+
+    for (unsigned i = 0; dict != NULL && i < type->pb.n_fields; i++) {
+        if ((type->fields[i].flags & HTPY_NULLABLE ||
+             type->pb.fields[i].label == PROTOBUF_C_LABEL_REPEATED) &&
+            is_left_out(d, type, i, message) &&
+            !put_item(d, type, i, message, dict)) {
+            Py_CLEAR(dict);
         }
     }
     return dict;
@@ -337,12 +383,39 @@ restore(const struct htpy_type *type, PyObject *fields, const void *message)
     return object;
 }
 
+static bool find_instance_note(const ProtobufCMessage *message, ht_bytes *ret)
+{
+    for (unsigned i = 0; i < message->n_unknown_fields; i++) {
+        const ProtobufCMessageUnknownField *one = &message->unknown_fields[i];
+        struct hti_pb_in in = hti_pb_open((ht_bytes){one->data, one->len});
+
+        if (one->tag == HTPY_INSTANCE_NOTE &&
+            one->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) {
+            return hti_pb_len(&in, ret);
+        }
+    }
+    return false;
+}
+
+static PyObject *read_instance(struct decoder *d,
+                               const struct htpy_type *type,
+                               PyObject *fields,
+                               const void *message,
+                               ht_bytes note)
+{
+    return PyObject_CallMethod(
+        type->notary, "read", "ONNOO", fields, to_empty(d, type, message),
+        PyBytes_FromStringAndSize(note.data, (Py_ssize_t)note.len),
+        d->restores ? Py_True : Py_False, d->is_vouched ? Py_True : Py_False);
+}
+
 static PyObject *to_value(struct decoder *d,
                           struct htpy_type *type,
                           const ProtobufCMessage *m,
                           bool is_absent)
 {
     PyObject *dict, *object;
+    ht_bytes note;
     ProtobufCMessage rest;
 
     if (type->is_box && type->pb.n_fields == 1) {
@@ -352,7 +425,10 @@ static PyObject *to_value(struct decoder *d,
     if (dict == NULL || type->factory == NULL) {
         return dict;
     }
-    object = d->restores && type->restorer != NULL
+    object = type->notary != NULL && !d->keeps_unknown &&
+                     find_instance_note(m, &note)
+                 ? read_instance(d, type, dict, m, note)
+             : d->restores && type->restorer != NULL
                  ? restore(type, dict, is_absent ? NULL : m)
                  : construct(type, dict);
     Py_DECREF(dict);
@@ -395,19 +471,21 @@ PyObject *htpy_decode(PyObject *module, PyObject *args)
 {
     const ProtobufCMessage *message = NULL;
     struct htpy_type *type;
-    struct decoder d;
+    struct decoder d = {0};
     const char *data;
     Py_ssize_t len;
     PyObject *value;
-    int keeps_unknown = 0, restores = 0;
+    int keeps_unknown = 0, restores = 0, is_vouched = 0;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&y#|pp", htpy_to_type, &type, &data, &len,
-                          &keeps_unknown, &restores)) {
+    if (!PyArg_ParseTuple(args, "O&y#|pppO!", htpy_to_type, &type, &data, &len,
+                          &keeps_unknown, &restores, &is_vouched, &PyList_Type,
+                          &d.made)) {
         return NULL;
     }
     d.keeps_unknown = keeps_unknown != 0;
     d.restores = restores != 0;
+    d.is_vouched = is_vouched != 0;
     /* A state that could be stored must be loaded, whatever memory it takes. */
     d.arena = hti_arena_new(d.keeps_unknown
                                 ? SIZE_MAX

@@ -18,6 +18,7 @@ struct encoder {
     struct hti_arena *arena;
     unsigned depth;
     bool keeps_unknown;
+    bool notes_instances; /* see HTPY_INSTANCE_NOTE */
 };
 
 /* The field that is being converted, for the text of an error. */
@@ -224,14 +225,27 @@ static Py_ssize_t count_fields(PyObject *class)
     return count;
 }
 
-/* Returns whether the value is of a subclass that has further fields.  A state
- * would lose them when it is loaded again. */
+/* Returns whether the value is of a subclass that has further fields.  They
+ * are not written, so a state refuses the value, and anything else warns. */
 static bool has_more_fields(const struct htpy_type *type, PyObject *value)
 {
     PyObject *class = (PyObject *)Py_TYPE(value);
 
     return type->class != NULL && class != type->class &&
            count_fields(class) > count_fields(type->class);
+}
+
+static bool warn_of_subclass(const struct htpy_type *type, PyObject *value)
+{
+    PyObject *module = PyImport_ImportModule("hardtack.arguments");
+    PyObject *none = module != NULL
+                         ? PyObject_CallMethod(module, "warn_of_subclass", "OO",
+                                               type->class, Py_TYPE(value))
+                         : NULL;
+
+    Py_XDECREF(module);
+    Py_XDECREF(none);
+    return none != NULL;
 }
 
 static bool
@@ -483,14 +497,18 @@ put_unknown(const struct encoder *e, ProtobufCMessage *m, PyObject *object)
     Py_XDECREF(bytes);
 }
 
-/* Adds a field's number to the message's HTPY_EMPTY_NOTE. */
-static bool note_empty(const struct encoder *e,
-                       ProtobufCMessage *m,
-                       const htpy_descriptor *field)
+/* Adds a varint as an unknown field.  If `bytes` is not NULL, the varint is
+ * their length, and they follow it. */
+static bool add_note(const struct encoder *e,
+                     ProtobufCMessage *m,
+                     uint32_t tag,
+                     uint32_t varint,
+                     const char *bytes)
 {
+    size_t more = bytes != NULL ? varint : 0, len;
     ProtobufCMessageUnknownField *all =
         allocate(e, (m->n_unknown_fields + 1) * sizeof(*all));
-    uint8_t *note = all != NULL ? allocate(e, HTPY_VARINT_MAX) : NULL;
+    uint8_t *note = all != NULL ? allocate(e, HTPY_VARINT_MAX + more) : NULL;
 
     if (note == NULL) {
         return false;
@@ -498,11 +516,31 @@ static bool note_empty(const struct encoder *e,
     for (unsigned i = 0; i < m->n_unknown_fields; i++) {
         all[i] = m->unknown_fields[i];
     }
+    len = htpy_put_varint(varint, note);
+    if (bytes != NULL) {
+        memcpy(note + len, bytes, more);
+    }
     all[m->n_unknown_fields++] = (ProtobufCMessageUnknownField){
-        HTPY_EMPTY_NOTE, PROTOBUF_C_WIRE_TYPE_VARINT, htpy_note_of(field, note),
-        note};
+        tag,
+        bytes != NULL ? PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED
+                      : PROTOBUF_C_WIRE_TYPE_VARINT,
+        len + more, note};
     m->unknown_fields = all;
     return true;
+}
+
+static bool note_instance(const struct encoder *e,
+                          const struct htpy_type *type,
+                          ProtobufCMessage *m,
+                          PyObject *object)
+{
+    PyObject *note = PyObject_CallMethod(type->notary, "write", "(O)", object);
+    bool ok = note != NULL &&
+              add_note(e, m, HTPY_INSTANCE_NOTE, (uint32_t)PyBytes_Size(note),
+                       PyBytes_AsString(note));
+
+    Py_XDECREF(note);
+    return ok;
 }
 
 static bool needs_note(const struct htpy_type *type,
@@ -529,13 +567,20 @@ static bool fill_from_object(struct encoder *e,
     if (e->keeps_unknown && type->has_unknown) {
         put_unknown(e, message, object);
     }
+    if ((PyObject *)Py_TYPE(object) == type->class) {
+        ok = !e->notes_instances || type->notary == NULL ||
+             note_instance(e, type, message, object);
+    } else if (!e->keeps_unknown && has_more_fields(type, object)) {
+        ok = warn_of_subclass(type, object);
+    }
     for (unsigned i = 0; ok && i < type->pb.n_fields; i++) {
         if ((type->fields[i].flags & HTPY_MARKER) == 0) {
             PyObject *value = PyObject_GetAttr(object, type->fields[i].name);
 
             ok = value != NULL && put_field(e, type, i, message, value) &&
                  (!needs_note(type, i, message, value) ||
-                  note_empty(e, message, &type->pb.fields[i]));
+                  add_note(e, message, HTPY_EMPTY_NOTE, type->pb.fields[i].id,
+                           NULL));
             Py_XDECREF(value);
         }
     }
@@ -582,11 +627,11 @@ PyObject *htpy_encode(PyObject *module, PyObject *args)
     struct htpy_type *type;
     const ProtobufCMessage *message;
     PyObject *value, *bytes;
-    int keeps_unknown = 0;
+    int keeps_unknown = 0, notes_instances = 0;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&O|p", htpy_to_type, &type, &value,
-                          &keeps_unknown)) {
+    if (!PyArg_ParseTuple(args, "O&O|pp", htpy_to_type, &type, &value,
+                          &keeps_unknown, &notes_instances)) {
         return NULL;
     }
     if (!accepts(type, value)) {
@@ -594,6 +639,7 @@ PyObject *htpy_encode(PyObject *module, PyObject *args)
                             type->pb.name, Py_TYPE(value));
     }
     e.keeps_unknown = keeps_unknown != 0;
+    e.notes_instances = notes_instances != 0;
     e.arena = hti_arena_new(MEMORY_MAX);
     if (e.arena == NULL) {
         return PyErr_NoMemory();

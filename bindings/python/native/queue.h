@@ -23,6 +23,8 @@
     X(MESSAGE)                                                                 \
     /* As MESSAGE, for the call that delivers a post to an entity. */          \
     X(POSTED)                                                                  \
+    /* As MESSAGE, if the sender has vouched for it (ht_send_vouched()). */    \
+    X(VOUCHED)                                                                 \
     /* id is the type's number; data is code bytes of id, and the state. */    \
     X(WAKE)                                                                    \
     /* id is the type's number.  The first code bytes of data are an id, a NUL \

@@ -51,14 +51,14 @@ static const char *keep_text(PyObject *string)
 
 PyObject *htpy_message_type(PyObject *module, PyObject *args)
 {
-    PyObject *name, *class, *factory, *restorer;
+    PyObject *name, *class, *factory, *restorer, *notary = Py_None;
     struct htpy_type *type;
     const char *text;
     int is_box;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "UOOOp", &name, &class, &factory, &restorer,
-                          &is_box) ||
+    if (!PyArg_ParseTuple(args, "UOOOp|O", &name, &class, &factory, &restorer,
+                          &is_box, &notary) ||
         (text = keep_text(name)) == NULL) {
         return NULL;
     }
@@ -73,6 +73,7 @@ PyObject *htpy_message_type(PyObject *module, PyObject *args)
     type->class = class != Py_None ? Py_NewRef(class) : NULL;
     type->factory = factory != Py_None ? Py_NewRef(factory) : NULL;
     type->restorer = restorer != Py_None ? Py_NewRef(restorer) : NULL;
+    type->notary = notary != Py_None ? Py_NewRef(notary) : NULL;
     type->is_box = is_box != 0;
     return PyCapsule_New(type, TYPE_CAPSULE, NULL);
 }

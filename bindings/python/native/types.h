@@ -45,7 +45,8 @@ typedef ProtobufCFieldDescriptor htpy_descriptor;
     X(MARKER, 32)   /* The field is another field's htpy_field.marker. */      \
     X(PAIRS, 64)    /* The list of keys and values may be given as a dict. */  \
     X(NOTED, 128)   /* An empty value is noted in HTPY_EMPTY_NOTE. */          \
-    X(VALIDATED, 256) /* An absent argument is left to a validator. */
+    X(VALIDATED, 256) /* An absent argument is left to a validator. */         \
+    X(MADE, 512)      /* The default comes from a default_factory. */
 enum {
 #define HTPY_FLAG(name, value) HTPY_##name = (value),
     HTPY_FLAGS(HTPY_FLAG)
@@ -72,6 +73,9 @@ struct htpy_type {
     /* If it is not NULL, it replaces the factory for a value that was an object
      * before.  It takes the fields, and a list of the names that were saved. */
     PyObject *restorer;
+    /* For a model of Pydantic, it writes and reads HTPY_INSTANCE_NOTE; see
+     * hardtack/arguments.py.  Otherwise it is NULL. */
+    PyObject *notary;
     bool is_box;      /* a value is that of the only field */
     bool has_unknown; /* some value has had unknown fields */
 };
@@ -86,13 +90,15 @@ struct htpy_enum {
  * saved as empty or None.  So a message lists the numbers of the latter in this
  * field.  No schema may use its number, and no description shows it. */
 #define HTPY_EMPTY_NOTE 19998
+/* An argument that was an instance of its model says so in this field, which is
+ * hidden in the same way. */
+#define HTPY_INSTANCE_NOTE 19997
 
-#define HTPY_VARINT_MAX 5
-/* Writes a field's number as a varint, and returns the count of bytes. */
-static inline size_t htpy_note_of(const htpy_descriptor *field,
-                                  uint8_t note[HTPY_VARINT_MAX])
+#define HTPY_VARINT_MAX    5
+/* Writes a number as a varint, and returns the count of bytes. */
+static inline size_t htpy_put_varint(uint32_t rest,
+                                     uint8_t note[HTPY_VARINT_MAX])
 {
-    uint32_t rest = field->id;
     size_t len = 0;
 
     for (; rest >= 0x80; rest >>= 7) {
