@@ -81,6 +81,7 @@ static void tick(struct hte_manager *manager)
     hte_storage_tick(manager);
     hte_slots_tick(manager);
     hte_serve_early(manager, false);
+    hte_watch_tick(manager);
     for (struct hte_queue_node *s = manager->marked_types.first, *next;
          s != NULL; s = next) {
         next = s->next;

@@ -28,8 +28,9 @@
 #define HTP_QUEUE_BYTES_MAX (64u << 20)
 #define HTP_SUSPECTS        4096
 
-/* The batcher of a statement has that statement's number, but checks and lists
- * share the batcher of HTP_DUE: none of them waits for a row, and all are rare.
+/* The batcher of a statement has that statement's number, but checks, lists
+ * and marks share the batcher of HTP_DUE: none of them waits for a row, and all
+ * are rare.
  */
 enum { HTP_ALONE = HTP_CHECK, HTP_BATCHERS };
 

@@ -91,7 +91,8 @@ assign(ht_node *node, const struct htp_section *section, const char *type)
 {
     const ht_entity_assignment assignment = {
         .storage = &htp_storage,
-        .describe = section->json ? htp_copy_describe : NULL};
+        .describe = section->json ? htp_copy_describe : NULL,
+        .mark_stale = section->json ? htp_storage_mark_stale : NULL};
     ht_err err = ht_entity_assign(node, type, &assignment);
 
     if (err == HT_EINVAL) {

@@ -216,6 +216,24 @@ static const struct {
          "  WHERE type = r.type AND id > r.id"
          "  ORDER BY id LIMIT r.number) e ON true ORDER BY n, e.id",
          NULL},
+    /* No record has the number 0, so hardtack_stale lists the copy until its
+     * state is written again.  A copy that is locked, or that has got a further
+     * piece, is denied, because its state may still be the old one. */
+    [HTP_MARK] =
+        {"mark",
+         REQUESTS
+         ", done AS (UPDATE hardtack_state SET number = 0"
+         "  WHERE type = $1[1] AND id = ANY (ARRAY(SELECT s.id FROM r, LATERAL "
+         "("
+         "    SELECT id FROM hardtack_state WHERE type = r.type AND id = r.id"
+         "      AND number = r.number AND piece = r.pieces"
+         "    FOR UPDATE SKIP LOCKED) s))"
+         "  RETURNING id)"
+         "SELECT n, id, CASE WHEN id IN (TABLE done) OR NOT EXISTS ("
+         "    SELECT FROM hardtack_state WHERE type = r.type AND id = r.id"
+         "      AND number = r.number AND piece >= r.pieces)"
+         "  THEN 'done' ELSE 'denied' END FROM r ORDER BY n",
+         NULL},
 };
 
 const char *htp_sql_name(enum htp_statement statement)

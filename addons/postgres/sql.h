@@ -23,6 +23,7 @@ enum htp_statement {
     HTP_DUE,
     HTP_CHECK,
     HTP_LIST,
+    HTP_MARK, /* makes a JSON copy stale */
     HTP_STATEMENTS
 };
 
@@ -52,7 +53,8 @@ static inline bool htp_sql_writes(enum htp_statement statement)
            statement == HTP_APPEND;
 }
 
-/* "open", "read", "write", "replace", "append", "due", "check", "list". */
+/* "open", "read", "write", "replace", "append", "due", "check", "list",
+ * "mark". */
 const char *htp_sql_name(enum htp_statement statement);
 
 /* Begins a transaction, as htp_session_send() does.  The statement does nothing

@@ -187,6 +187,18 @@ static void list_ids(void *storage,
         (struct waiter){done, arg});
 }
 
+void htp_storage_mark_stale(void *storage,
+                            ht_actor *self,
+                            const char *type,
+                            const ht_entity_record *record,
+                            ht_entity_done_fn done,
+                            void *arg)
+{
+    (void)storage;
+    ask(self, HTP_MARK, &(ht_entity_shard){.type = type, .epoch = ""}, record,
+        (struct waiter){done, arg});
+}
+
 const ht_entity_storage htp_storage = {.open = open_shard,
                                        .read = read_record,
                                        .write = write_record,

@@ -719,7 +719,17 @@ typedef struct ht_entity_assignment {
     void (*describe)(ht_node *node,
                      const char *type,
                      const ht_entity_description *description);
-    uint64_t reserved[4]; /* must be zero */
+    /* This is NULL unless the storage keeps JSON copies.  It marks the copy of
+     * the entity record->id as stale, unless that is newer than record->number
+     * and record->pieces.  After an error, the library reads the record again,
+     * and repeats the request. */
+    void (*mark_stale)(void *storage,
+                       ht_actor *self,
+                       const char *type,
+                       const ht_entity_record *record,
+                       ht_entity_done_fn done,
+                       void *done_arg);
+    uint64_t reserved[3]; /* must be zero */
 } ht_entity_assignment;
 
 /**

@@ -171,6 +171,46 @@ def rewrite_and_restore(scene):
     equal((stale(server), states(server)["0"]["n"]), ({}, 2))
 
 
+MIGRATING = """
+import asyncio, hardtack
+
+class Order(hardtack.Entity, shards=4, version={version}):
+    total: int = 0
+
+    def buy(self) -> None:
+        self.total += 100
+{more}
+async def main():
+    async with hardtack.Node() as node:
+        node.host(Order)
+        await node.serve()
+
+asyncio.run(main())
+"""
+TO_EUROS = "    @hardtack.migration(to=2)\n    def to_euros(self, total: int = 0) -> None:\n        self.total = total // 100\n"
+
+
+@scenario
+def copies_that_await_a_migration_are_stale(scene):
+    """There are two pages of them."""
+    need_python(scene)
+    server = Postgres(scene)
+    script = scene.write("shop.py", MIGRATING.format(version=1, more=""))
+    text = section(server.conninfo, "order") + f"[subprocess shop]\nprogram = {sys.executable}\nscript = {script}\nprobation = off\n"
+    node = scene.node("a", "--entities-alone", config=configuration(scene, "a", text))
+    ids = [f"{n:03}" for n in range(520)]
+    node.run("entities", "import", "order", stdin="".join(f'{{"id":"{key}","state":{{"total":500}}}}\n' for key in ids).encode())
+    equal(stale(server), {})
+    scene.write("shop.py", MIGRATING.format(version=2, more=TO_EUROS))
+    node.run("upgrade", "shop")
+    for key in "007", "new":
+        node.run("call", "order/" + key, "Buy")
+    until("the old copies are listed", lambda: stale(server) == {key: "stale" for key in ids if key != "007"})
+    equal((states(server)["007"], states(server)["008"]), ({"total": 105}, {"total": 500}))
+    node.run("entities", "rewrite", "order")
+    equal((stale(server), states(server)["008"]), ({}, {"total": 5}))
+
+
 # ---- beside hosts that write no JSON
 
 

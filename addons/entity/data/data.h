@@ -67,6 +67,9 @@ struct hte_scanned {
     const Stored *stored;
     const char *fault;
     ht_bytes bytes;
+    /* The number of the record, and how many pieces it has. */
+    uint64_t number;
+    uint32_t pieces;
 };
 
 /* How a page has ended. */
@@ -125,6 +128,12 @@ bool hte_state_equals(const struct hte_type *type,
 void hte_state_rewritten(struct hte_type *type,
                          const Hardtack__Entity__WriteRequest *request,
                          ht_call call);
+
+/* ---- watch.c ------------------------------------------------------------- */
+
+/* Marks the JSON copies that await a migration, and warns of the types that
+ * have states but no host. */
+void hte_watch_tick(struct hte_manager *manager);
 
 /* ---- write.c ------------------------------------------------------------- */
 

@@ -20,6 +20,8 @@ struct slot {
     unsigned reads;
     bool arrived;
     Stored *stored;
+    uint64_t number;
+    uint32_t pieces;
     char *fault;
     struct hti_bytes bytes; /* only with a fault */
 };
@@ -99,6 +101,8 @@ keep(struct slot *slot, const ht_entity_record *records, size_t count)
     if (format > HTE_FORMAT) {
         return keep_fault(slot, hte_format_fault(format, text), records->data);
     }
+    slot->number = records->number;
+    slot->pieces = (uint32_t)count - 1;
     slot->stored = hte_pieces_join(records, count);
     if (slot->stored == NULL && hte_load_error() == HT_ECORRUPT) {
         return keep_fault(slot, ht_strerror(HT_ECORRUPT), records->data);
@@ -148,10 +152,10 @@ static void begin_read(struct slot *slot)
 
 static void visit(struct walk *walk, struct slot *slot)
 {
-    const struct hte_scanned found = {slot->id,
-                                      slot->stored,
-                                      slot->fault,
-                                      {slot->bytes.data, slot->bytes.len}};
+    const struct hte_scanned found = {
+        slot->id,     slot->stored,
+        slot->fault,  {slot->bytes.data, slot->bytes.len},
+        slot->number, slot->pieces};
 
     (void)snprintf(walk->last, sizeof(walk->last), "%s", slot->id);
     if (found.stored != NULL || found.fault != NULL) {

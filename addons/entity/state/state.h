@@ -237,6 +237,21 @@ struct hte_health {
     uint64_t json_ms; /* nor a host that keeps no JSON copies */
 };
 
+/* How far this node has come with the warnings of data/watch.c. */
+struct hte_watch {
+    /* The pass that marks the JSON copies from before this version.  is_last
+     * says that no host had older code when it began. */
+    uint32_t version;
+    bool is_last, is_done;
+    /* The page that is being marked begins after this id, and ends with `last`.
+     * It has so many open requests. */
+    char after[HTE_NAME_MAX + 1], last[HTE_NAME_MAX + 1];
+    unsigned open;
+    bool has_failed, has_more;
+    /* For how many looks in a row the type has had no host. */
+    unsigned hostless;
+};
+
 /* Mirrors a type's key `pause` (data/pause.c). */
 struct hte_pause {
     uint64_t since;    /* the revision at which it began; 0: it is not paused */
@@ -259,6 +274,7 @@ struct hte_type {
     char storage[HT_ENTITY_IDENTITY_MAX + 1];
     uint64_t storage_revision;
     struct hte_pause pause;
+    struct hte_watch watch;
     struct hte_members members;
     uint64_t members_ms; /* when they last changed */
     bool placed;         /* the shards' wishes are up to date */
@@ -338,8 +354,9 @@ struct hte_manager {
     char store[65];
     char changes[8]; /* config.changes */
     struct hte_clock clock;
-    void *memory;     /* the storage of a node alone */
-    ht_timer_id tick; /* 0: nobody has used entities here */
+    void *memory;      /* the storage of a node alone */
+    ht_timer_id tick;  /* 0: nobody has used entities here */
+    uint64_t watch_ms; /* when data/watch.c looks at the types next */
     /* The requests of tools that wait for the shard map. */
     struct hte_queue early;
     struct hte_queue questions; /* the inspections in progress */

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* watch.c - points out stored data that would otherwise mislead without a word:
+ * the JSON copies of states that await a migration, and the states of a type
+ * that no node hosts. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/data/review.h"
+#include "addons/entity/host/host.h"
+
+#define LOOK_MS 1000
+/* A host that restarts is usually back after fewer looks. */
+#define HOSTLESS_LOOKS 10
+
+/* ---- copies that await a migration --------------------------------------- */
+
+static void mark_page(struct hte_type *type);
+
+/* A page that has failed is read again at the next look. */
+static void end_request(struct hte_type *type, ht_err err)
+{
+    struct hte_watch *watch = &type->watch;
+
+    watch->has_failed |= err != HT_OK;
+    if (--watch->open > 0 || watch->has_failed) {
+        return;
+    }
+    memcpy(watch->after, watch->last, sizeof(watch->after));
+    watch->is_done = !watch->has_more;
+    mark_page(type);
+}
+
+static void
+on_marked(void *type, ht_err err, const ht_entity_record *records, size_t count)
+{
+    (void)records, (void)count;
+    end_request(type, err);
+}
+
+static bool mark_if_old(void *arg, const struct hte_scanned *found)
+{
+    struct hte_type *type = arg;
+
+    if (found->stored != NULL &&
+        hte_stamp_is_below(hte_bytes(found->stored->state),
+                           type->watch.version)) {
+        type->watch.open++;
+        type->assigned.mark_stale(type->assigned.storage_arg,
+                                  type->manager->self, type->name,
+                                  &(ht_entity_record){.id = found->id,
+                                                      .number = found->number,
+                                                      .pieces = found->pieces},
+                                  on_marked, type);
+    }
+    return true;
+}
+
+static void on_scanned(void *arg, const struct hte_scan_end *end)
+{
+    struct hte_type *type = arg;
+
+    (void)snprintf(type->watch.last, sizeof(type->watch.last), "%s", end->last);
+    type->watch.has_more = end->more;
+    end_request(type, end->err);
+}
+
+/* A node is not drained while it has a request open. */
+static void mark_page(struct hte_type *type)
+{
+    struct hte_watch *watch = &type->watch;
+
+    if (!watch->is_done && type->manager->presence == HTE_STAYING) {
+        watch->open = 1;
+        watch->has_failed = false;
+        hte_scan(type, &(struct hte_scan_spec){.after = watch->after,
+                                               .limit = HTE_PAGE_MAX,
+                                               .visit = mark_if_old,
+                                               .done = on_scanned,
+                                               .arg = type});
+    }
+}
+
+/* Of the hosts that have the migration, the one with the first name does the
+ * work.  A host with older code still writes copies of the old form, so a
+ * second pass follows when the last such host has gone. */
+static void watch_copies(struct hte_type *type)
+{
+    uint32_t to = type->form->migrates_to;
+    const struct hte_member *m, *first = NULL;
+    struct hte_watch *watch = &type->watch;
+    bool is_last = true;
+
+    TAILQ_FOREACH (m, &type->members, link) {
+        is_last = is_last && m->version >= to;
+        if (first == NULL && m->version >= to && m->keeps_json && !m->leaving) {
+            first = m;
+        }
+    }
+    if (watch->open > 0 || type->changes->forms.rewritten >= to ||
+        first == NULL ||
+        strcmp(first->name, ht_node_name(type->manager->node)) != 0) {
+        return;
+    }
+    if (watch->version != to || watch->is_last != is_last) {
+        *watch = (struct hte_watch){.version = to, .is_last = is_last};
+    }
+    mark_page(type);
+}
+
+/* ---- types without a host ------------------------------------------------ */
+
+static void warn_of_no_host(const struct hte_type *type, const char *what)
+{
+    ht_node_log(type->manager->node, HT_LOG_WARN, "HT-ENTITY-NO-HOST",
+                "type=%s text=no node hosts this type, but %s; if its class "
+                "was renamed, give the class the type's name",
+                type->name, what);
+}
+
+static void
+on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_type *type = arg;
+
+    (void)records;
+    if (err == HT_OK && count > 0) {
+        warn_of_no_host(type, "the store has its states");
+    } else if (err != HT_OK && err != HT_EDENIED) {
+        type->watch.hostless = 0;
+    }
+}
+
+/* Only a host could look into another storage than the store. */
+static void watch_hosts(struct hte_type *type)
+{
+    struct hte_manager *manager = type->manager;
+
+    if (!type->exists || !TAILQ_EMPTY(&type->members) ||
+        (type->hosted && type->code != HTE_CODE_WITHDRAWN)) {
+        type->watch.hostless = 0;
+    } else if (type->watch.hostless == HOSTLESS_LOOKS ||
+               ++type->watch.hostless < HOSTLESS_LOOKS) {
+        return;
+    } else if (type->storage_revision != 0 &&
+               strcmp(type->storage, HTE_STORE_IDENTITY) != 0) {
+        warn_of_no_host(type, "its storage may have states");
+    } else {
+        hte_kv_storage.list(manager->store, manager->self, type->name, "", 1,
+                            on_listed, type);
+    }
+}
+
+void hte_watch_tick(struct hte_manager *manager)
+{
+    if (!manager->hosts || !manager->current ||
+        manager->presence != HTE_STAYING ||
+        hte_now(manager) < manager->watch_ms) {
+        return;
+    }
+    manager->watch_ms = hte_now(manager) + LOOK_MS;
+    for (struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->assigned.mark_stale != NULL && type->form != NULL &&
+            type->changes != NULL) {
+            watch_copies(type);
+        }
+        if (!manager->config.alone) {
+            watch_hosts(type);
+        }
+    }
+}
