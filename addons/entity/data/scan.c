@@ -19,6 +19,7 @@ typedef Hardtack__Entity__Entry Entry;
 struct page {
     const struct hte_type *type;
     ht_call call;
+    uint32_t version; /* of the code when the page was begun */
     bool raw, describe;
     Hardtack__Entity__ScanRequest__Posts posts;
     size_t bytes;
@@ -85,6 +86,8 @@ static bool fill_posts(struct page *page, const Stored *stored, Entry *entry)
     return entry->n_posts > 0;
 }
 
+/* A state that awaits the migration has both a fault and its data, because a
+ * reader that has the migration can convert it. */
 static void fill_state(struct page *page, ht_bytes state, Entry *entry)
 {
     struct hti_bytes plain = {0};
@@ -92,6 +95,8 @@ static void fill_state(struct page *page, ht_bytes state, Entry *entry)
 
     if (hte_state_is_outdated(page->type, state, why)) {
         entry->fault = hti_arena_text(page->arena, why);
+    }
+    if (hte_state_is_foreign(page->type, state, why)) {
         return;
     }
     hte_stamp_remove(&plain, state);
@@ -167,7 +172,10 @@ static void on_done(void *arg, const struct hte_scan_end *end)
         page->reply.description = hte_binary(page->type->form->types);
         page->reply.message_type = hte_lend(page->type->form->state);
     }
-    if (err == HT_OK) {
+    if (page->version != page->reply.version) {
+        hte_data_refuse(page->type->manager, page->call, HT_EEXPIRED,
+                        "%s was upgraded during the read", page->type->name);
+    } else if (err == HT_OK) {
         hte_data_answer(page->type->manager, page->call, &page->reply.base);
     } else {
         refuse(page, err);
@@ -200,6 +208,7 @@ static void begin(const struct hte_type *type,
     }
     *page = (struct page){.type = type,
                           .call = call,
+                          .version = type->spec.version,
                           .raw = request->raw,
                           .posts = request->posts,
                           .describe = request->describe,

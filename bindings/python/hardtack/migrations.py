@@ -89,6 +89,11 @@ class Migration:
         self._function(entity, **fields)
         return shape.save(entity)
 
+    def convert_copy(self, id: str, state: bytes) -> bytes:
+        """Converts a whole state for a reader.  The fields that the migration does not take are unknown to it."""
+        rest = getattr(_native.decode(self.old.native, state, True, True), "_hardtack_unknown", b"")
+        return contextvars.Context().run(self._convert, id, state, rest)
+
     def run(self, link: "Link", pid: int, head: bytes, rest: bytes) -> None:
         """Handles the event MIGRATE."""
         name, _, old = head.partition(b"\0")

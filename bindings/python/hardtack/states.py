@@ -1,20 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the stored states of entities, through the service Data of hardtack/entity.proto."""
 
+import asyncio
 import dataclasses
-from collections.abc import AsyncIterator
+import functools
+import time
+from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
-from . import errors
+from . import _native, described, errors, schema
 from .actors import Actor, Entity, shape_of
-from .link import INFINITE, Seconds, check_name
-from .schema import Field, uint32
+from .link import INFINITE, Seconds, check_name, current, timeout_ms
+from .migrations import Migration, migration_of
+from .schema import Field, FieldType, MessageType, uint32
 
 if TYPE_CHECKING:
     from .node import Node
 
 E = TypeVar("E", bound=Entity)
 PAGE = 500
+WAIT_MS, PAUSE = 5000, 0.05  # how long a read waits for a host by default, and the seconds between its tries
 
 
 @dataclasses.dataclass
@@ -30,6 +35,8 @@ class Page:
     last: Annotated[str, Field(2)] = ""
     more: Annotated[bool, Field(3)] = False
     version: Annotated[uint32, Field(5)] = 0
+    description: Annotated[bytes, Field(6)] = b""
+    message_type: Annotated[str, Field(7)] = ""
 
 
 class Data(Actor):
@@ -42,8 +49,72 @@ class Data(Actor):
         prefix: Annotated[str, Field(3)] = "",
         id: Annotated[str, Field(4)] = "",
         limit: Annotated[uint32, Field(5)] = 0,
+        describe: Annotated[bool, Field(7)] = False,
     ) -> Page:
         raise NotImplementedError
+
+
+_migration_of: Callable[[type[Entity]], Migration | None] = functools.cache(migration_of)
+
+
+async def _ask(node: "Node", name: str, timeout: Seconds | None, **request: Any) -> Page:
+    """Expired says that no host of the type is ready yet."""
+    ms, call = timeout_ms(timeout), current.get()
+    ms = (ms if call is None else call.limit(ms)) or WAIT_MS
+    end = time.monotonic() + ms / 1000
+    while True:
+        data = node.actor("hardtack.entities", Data, timeout=max(end - time.monotonic(), PAUSE), tries=INFINITE - 1)
+        try:
+            page: Page = await data.scan(name, **request)
+        except errors.NoMethod:
+            raise errors.Unsupported("reading states needs a node of release 0.4.0 or later") from None
+        except errors.Expired:
+            if time.monotonic() + PAUSE >= end:
+                raise
+            await asyncio.sleep(PAUSE)
+        else:
+            return page
+
+
+def _family(kind: str) -> str:
+    """The kinds of one family read each other's values."""
+    return "integer" if kind in ("int32", "int64", "uint32", "uint64") else "bytes" if kind == "string" else kind
+
+
+def _misread(rows: dict[str, described.MessageRow], name: str, fields: list[FieldType], seen: set[Any]) -> str | None:
+    """Returns a field of the hosts' message that has another type here, or that a new field seems to replace."""
+    if name not in rows or (name, id(fields)) in seen:
+        return None
+    seen.add((name, id(fields)))
+    own = {field.number: field for field in fields if not field.flags & _native.MARKER}
+    has_new = bool(own.keys() - {row.number for row in rows[name].fields})
+    for row in (row for row in rows[name].fields if not row.name.endswith(schema.MARKER_SUFFIX)):
+        field = own.get(row.number)
+        if has_new if field is None else _family(field.kind) != _family(schema.KINDS[row.type - 1]):
+            return row.name
+        inner = field.inner if field else None
+        if isinstance(inner, MessageType) and (path := _misread(rows, row.type_name, inner.fields, seen)):
+            return f"{row.name}.{path}"
+    return None
+
+
+def _migration_for(cls: type[Entity], page: Page) -> Migration | None:
+    """Returns the class's migration if the hosts do not have it yet."""
+    migration = _migration_of(cls)
+    return migration if migration is not None and page.version < migration.to else None
+
+
+def _may_lack_migration(cls: type[Entity], page: Page) -> bool:
+    """A class has only its last migration, and only for a while.  A type without a version counts as version 1."""
+    migration = _migration_for(cls, page)
+    return max(page.version, 1) < migration.to - 1 if migration else page.version < cls._hardtack_options[0]
+
+
+def _misread_field(cls: type[Entity], page: Page) -> str | None:
+    types = _native.decode(schema.dataclass_type(described.Description).native, page.description)
+    migration = _migration_for(cls, page)
+    fields = shape_of(cls).state.fields + (migration.old.fields if migration else [])
+    return _misread({row.name: row for row in types.messages}, page.message_type, fields, set())
 
 
 async def _scan(node: "Node", cls: type[Entity], timeout: Seconds | None, **request: Any) -> Page:
@@ -52,30 +123,44 @@ async def _scan(node: "Node", cls: type[Entity], timeout: Seconds | None, **requ
     name, version = cls._hardtack_name, cls._hardtack_options[0]
     if name in node._link.hosted:
         node._link.announce()  # In a subprocess, the type would otherwise wait for serve().
-    try:
-        page: Page = await node.actor("hardtack.entities", Data, timeout=timeout, tries=INFINITE - 1).scan(name, **request)
-    except errors.NoMethod:
-        raise errors.Unsupported("reading states needs a node of release 0.4.0 or later") from None
+    page = await _ask(node, name, timeout, **request)
+    if _may_lack_migration(cls, page):
+        page = await _ask(node, name, timeout, **request, describe=True)
+    versions = f"{name} has version {page.version}, but {cls.__name__} here has version {version}"
     if page.version > version:
-        raise errors.Unsupported(f"{name} has version {page.version}, but {cls.__name__} here has version {version}")
+        raise errors.Unsupported(versions)
+    if _may_lack_migration(cls, page) and (field := _misread_field(cls, page)):
+        raise errors.Unsupported(f"{versions}, and no migration for the field {field}")
     return page
 
 
-def _load(cls: type[E], entry: Entry) -> E:
-    name = f"{cls._hardtack_name}/{entry.id}"
-    if entry.fault:
+def _migrated(cls: type[Entity], page: Page, entry: Entry) -> bytes:
+    """Returns the state in the form of the class.  A host sends one that awaits its migration beside the fault."""
+    name, migration = f"{cls._hardtack_name}/{entry.id}", _migration_of(cls)
+    is_awaiting = migration and entry.data and f"awaits the migration to version {migration.to};" in entry.fault
+    if entry.fault and not is_awaiting:
         raise errors.Corrupt(f"{name} cannot be read: {entry.fault}")
-    entity = object.__new__(cls)
+    if migration is None or not (is_awaiting or page.version < migration.to):
+        return entry.data
     try:
-        shape_of(cls).load(entity, entry.data)
+        return migration.convert_copy(entry.id, entry.data)
+    except Exception as error:
+        reason = f"the migration to version {migration.to} has failed: {type(error).__name__}: {error}"
+        raise errors.Corrupt(f"{name} cannot be read: {reason}") from error
+
+
+def _load(cls: type[E], page: Page, entry: Entry) -> E:
+    entity, data = object.__new__(cls), _migrated(cls, page, entry)
+    try:
+        shape_of(cls).load(entity, data)
     except (ValueError, TypeError) as error:
-        raise errors.Corrupt(f"{name} cannot be read: {error}") from error
+        raise errors.Corrupt(f"{cls._hardtack_name}/{entry.id} cannot be read: {error}") from error
     return entity
 
 
 async def read_state(node: "Node", cls: type[E], id: str, timeout: Seconds | None) -> E | None:
     page = await _scan(node, cls, timeout, id=check_name(id, "an id"))
-    return _load(cls, page.entries[0]) if page.entries else None
+    return _load(cls, page, page.entries[0]) if page.entries else None
 
 
 async def read_states(node: "Node", cls: type[E], prefix: str, timeout: Seconds | None) -> AsyncIterator[tuple[str, E]]:
@@ -83,4 +168,4 @@ async def read_states(node: "Node", cls: type[E], prefix: str, timeout: Seconds 
     while page.more:
         page = await _scan(node, cls, timeout, after=page.last, prefix=prefix, limit=PAGE)
         for entry in page.entries:
-            yield entry.id, _load(cls, entry)
+            yield entry.id, _load(cls, page, entry)
