@@ -56,6 +56,9 @@ static void count(struct data_batch *batch,
 {
     if (outcome->is == IS(WRITTEN)) {
         batch->written++;
+        if (batch->on_written != NULL) {
+            batch->on_written(&item->entry, batch->arg);
+        }
     } else if (outcome->is == IS(EQUAL) ||
                (outcome->is == IS(DIFFERENT) && batch->is_alike != NULL &&
                 batch->is_alike(&item->entry, batch->arg))) {

@@ -14,6 +14,8 @@ struct data_batch {
     /* If it is set, it may say that an entity with other bytes has the data of
      * this entry all the same. */
     bool (*is_alike)(const Hardtack__Entity__Entry *entry, void *arg);
+    /* If it is set, it is told each entry that was written. */
+    void (*on_written)(const Hardtack__Entity__Entry *entry, void *arg);
     void *arg;
     uint64_t written, equal, refused;
 

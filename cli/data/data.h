@@ -19,7 +19,7 @@
 struct data_given {
     struct cli cli;
     const char *prefix, *where;
-    bool raw, replace, force;
+    bool raw, replace, force, literal;
 };
 extern struct data_given data_given;
 

@@ -7,9 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "addons/entity/inner.pb-c.h"
+#include "base/os/clock.h"
 #include "cli/data/batch.h"
 #include "cli/data/line.h"
 #include "cli/data/texts.h"
+#include "typed/json/json_load.h"
 #include "typed/json/json_pb.h"
 
 /* A host refuses less than this, but more might not even reach it. */
@@ -26,10 +29,13 @@ struct importing {
     Hardtack__Entity__ScanReply *page;
     Hardtack__Admin__Description *description;
     struct data_texts *texts;
+    bool literal;
+    json_t *warned; /* its keys are the fields that on_unset() has named */
     /* This is for records: how many have come since the last count, and whether
      * any count was that of a whole export. */
     uint64_t uncounted;
     bool whole;
+    uint64_t due_posts; /* in the records that were written */
 };
 
 const ht_setting data_import_options[] = {
@@ -40,6 +46,11 @@ const ht_setting data_import_options[] = {
      CLI_OPTION(BOOL, data_given, raw),
      .help = "Accept only a raw export.  Without this option, the first line "
              "decides."},
+    {.name = "literal",
+     CLI_OPTION(BOOL, data_given, literal),
+     .help = "Read [] as an empty list and null as None.  Without this "
+             "option, they give a Python attribute its default, as in an "
+             "export."},
     {.name = NULL}};
 
 static int refuse_line(struct importing *im, const char *why)
@@ -102,13 +113,15 @@ static int describe(struct importing *im, const char *id)
     }
     im->batch->request.version = im->page->version;
     im->batch->is_alike = has_same_json;
-    im->batch->arg = im;
     im->description = data_description(im->type, im->page);
     if (im->description == NULL) {
         return EXIT_FAILED;
     }
     im->texts = data_texts_new(im->description);
-    return im->texts != NULL ? EXIT_OK : cli_fail("%s", ht_strerror(HT_ENOMEM));
+    im->warned = json_object();
+    return im->texts != NULL && im->warned != NULL
+               ? EXIT_OK
+               : cli_fail("%s", ht_strerror(HT_ENOMEM));
 }
 
 static int begin(struct importing *im)
@@ -136,15 +149,38 @@ static int add(struct importing *im, const char *id, uint8_t *data, size_t len)
     return data_batch_add(im->batch, id, data, len, im->lines.number);
 }
 
+static void
+on_unset(const Hardtack__Admin__Field *field, const char *path, void *arg)
+{
+    struct importing *im = arg;
+    char key[32];
+
+    (void)snprintf(key, sizeof(key), "%p", (const void *)field);
+    if (json_object_get(im->warned, key) == NULL) {
+        (void)json_object_set_new(im->warned, key, json_true());
+        data_progress_end();
+        cli_error("line %" PRIu64
+                  ": warning: %s is read as not set, so it gets "
+                  "its default, which is not %s; --literal reads it as written",
+                  im->lines.number, path, field->repeated ? "empty" : "None");
+    }
+}
+
 static int take_state(struct importing *im, const struct data_line *line)
 {
     char error[JSON_PB_ERROR_MAX], why[DATA_WHY_MAX];
-    uint8_t *data;
-    size_t len;
+    json_t *spellings = hti_json_spellings(
+        line->json, (const char *)im->lines.text.data, im->lines.text.len);
+    const struct json_pb_import how = {im->literal, on_unset, im, spellings};
+    uint8_t *data = NULL;
+    size_t len = 0;
     ht_err err =
-        hti_json_pb_encode_exact(im->description, im->page->message_type,
-                                 line->state, &data, &len, error);
+        spellings != NULL
+            ? hti_json_pb_import(im->description, im->page->message_type,
+                                 line->state, &how, &data, &len, error)
+            : HT_ENOMEM;
 
+    json_decref(spellings);
     if (err != HT_OK) {
         return refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
     }
@@ -156,6 +192,22 @@ static int take_state(struct importing *im, const struct data_line *line)
     return add(im, line->id, data, len);
 }
 
+/* Such a post may have been delivered since the export. */
+static void note_due_posts(const Hardtack__Entity__Entry *entry, void *arg)
+{
+    struct importing *im = arg;
+    Hardtack__Hub__Record *record =
+        hardtack__hub__record__unpack(NULL, entry->data.len, entry->data.data);
+
+    for (size_t i = 0; record != NULL && i < record->n_posts; i++) {
+        const Hardtack__Hub__Post *post = record->posts[i];
+
+        im->due_posts += post->due_ms <= hti_wall_ms() && !post->releasing &&
+                         !post->set_aside;
+    }
+    hardtack__hub__record__free_unpacked(record, NULL);
+}
+
 static int take_record(struct importing *im, struct data_line *line)
 {
     uint8_t *record = line->record;
@@ -164,6 +216,7 @@ static int take_record(struct importing *im, struct data_line *line)
         return refuse_line(im, "this record was exported from another type");
     }
     im->uncounted++;
+    im->batch->on_written = note_due_posts;
     line->record = NULL;
     return add(im, line->id, record, line->record_len);
 }
@@ -247,17 +300,27 @@ static int import_file(struct data_given *in, FILE *file)
     struct importing im = {.client = &in->cli.client,
                            .type = in->cli.arguments[0],
                            .lines.file = file,
-                           .raw = in->raw};
+                           .raw = in->raw,
+                           .literal = in->literal};
     int code;
 
     if ((im.batch = data_batch_new(im.client, im.type)) == NULL) {
         return EXIT_FAILED;
     }
     im.batch->request.replace = in->replace;
+    im.batch->arg = &im;
     code = take_lines(&im);
     if (code == EXIT_OK && im.raw) {
         code = end_raw(&im);
     }
+    if (im.due_posts > 0) {
+        data_progress_end();
+        cli_error("warning: the import has brought back %" PRIu64
+                  " due post%s; "
+                  "a post that was delivered after the export is sent again",
+                  im.due_posts, im.due_posts == 1 ? "" : "s");
+    }
+    json_decref(im.warned);
     data_lines_fini(&im.lines);
     data_texts_free(im.texts);
     hardtack__admin__description__free_unpacked(im.description, NULL);

@@ -12,6 +12,12 @@
 #include "typed/json/base64.h"
 #include "typed/json/json_load.h"
 
+#define EXPECTED "expected {\"id\": ..., \"state\": {...}}"
+/* The tree of a line takes about twenty times its size.  So a line that is
+ * longer than this is parsed only if it has the right outline. */
+#define OUTLINED_FROM ((size_t)64 << 10)
+#define KEYS_MAX      4
+
 static bool refuse(char why[DATA_WHY_MAX], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -207,7 +213,38 @@ static bool take_object(struct data_line *line, char why[DATA_WHY_MAX])
         line->kind = DATA_COUNT;
         return has_only(line, of_count, why) && take_count(line, why);
     }
-    return refuse(why, "expected {\"id\": ..., \"state\": {...}}");
+    return refuse(why, EXPECTED);
+}
+
+/* Returns whether the text is an object with few keys, of which only "state"
+ * has an object as its value, and none an array.  It does not check the syntax.
+ */
+static bool has_outline(const char *text, size_t len)
+{
+    static const char state[] = "\"state\"";
+    size_t depth = 0, keys = 0;
+    bool in_string = false, follows_state = false;
+
+    for (size_t at = 0; at < len && keys <= KEYS_MAX; at++) {
+        if (in_string) {
+            in_string = text[at] != '"';
+            at += text[at] == '\\';
+        } else if (text[at] == '"') {
+            in_string = true;
+            follows_state = len - at >= strlen(state) &&
+                            memcmp(text + at, state, strlen(state)) == 0;
+        } else if (text[at] == '{' || text[at] == '[') {
+            if (depth < 2 &&
+                (text[at] == '[' || (depth == 1 && !follows_state))) {
+                return false;
+            }
+            depth++;
+        } else {
+            depth -= depth > 0 && (text[at] == '}' || text[at] == ']');
+            keys += depth == 1 && text[at] == ':';
+        }
+    }
+    return keys <= KEYS_MAX;
 }
 
 bool data_line_read(struct data_lines *lines,
@@ -228,6 +265,10 @@ bool data_line_read(struct data_lines *lines,
             return false;
         }
     } while (is_blank(&lines->text));
+    if (lines->text.len > OUTLINED_FROM &&
+        !has_outline((const char *)lines->text.data, lines->text.len)) {
+        return refuse(why, EXPECTED);
+    }
     line->json = hti_json_load((const char *)lines->text.data, lines->text.len,
                                JSON_REJECT_DUPLICATES, &error);
     return line->json != NULL

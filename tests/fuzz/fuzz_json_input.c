@@ -62,6 +62,31 @@ static void encode_and_decode(const json_t *value)
     free(bytes);
 }
 
+/* Each spelling is a number, and that of a top-level integer has its value. */
+static void
+check_spellings(const json_t *value, const uint8_t *data, size_t size)
+{
+    json_t *spellings = hti_json_spellings(value, (const char *)data, size),
+           *part;
+    const char *key;
+
+    require(spellings != NULL);
+    json_object_foreach(spellings, key, part)
+    {
+        require(json_string_length(part) > 0);
+    }
+    json_object_foreach((json_t *)value, key, part)
+    {
+        const char *text =
+            json_string_value(hti_json_spelling(spellings, part));
+
+        require(
+            !json_is_integer(part) ||
+            (text != NULL && strtod(text, NULL) == json_number_value(part)));
+    }
+    json_decref(spellings);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     json_error_t error;
@@ -73,6 +98,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     dump_and_load(value);
+    check_spellings(value, data, size);
     encode_and_decode(value);
     json_decref(value);
     return 0;

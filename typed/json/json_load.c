@@ -245,3 +245,72 @@ char *hti_json_dump(const json_t *value)
     *to = '\0';
     return text;
 }
+
+/* ---- spellings ---------------------------------------------------------- */
+
+#define KEY_SIZE                                                               \
+    sizeof("0x"                                                                \
+           "ffffffffffffffff")
+
+static const char *key_of(const json_t *part, char key[KEY_SIZE])
+{
+    (void)snprintf(key, KEY_SIZE, "%p", (const void *)part);
+    return key;
+}
+
+/* Returns the next number as a new string, and moves *at behind it. */
+static json_t *next_number(const char **at, const char *end)
+{
+    bool has_nul = false;
+    size_t len;
+
+    while (*at < end && **at != '-' && (**at < '0' || **at > '9')) {
+        *at += **at == '"' ? string_len(*at, (size_t)(end - *at), &has_nul) : 1;
+    }
+    len = span(*at, (size_t)(end - *at), IN_NUMBERS);
+    *at += len;
+    return json_stringn(*at - len, len);
+}
+
+/* jansson keeps the order of an object's keys, so the numbers of the value come
+ * in the order of the text. */
+/* NOLINTNEXTLINE(misc-no-recursion): jansson has limited the depth */
+static bool
+spell(json_t *table, json_t *value, const char **at, const char *end)
+{
+    char key[KEY_SIZE];
+    const char *name;
+    json_t *part;
+    bool ok = true;
+
+    if (json_is_number(value) || hti_json_is_wide(value)) {
+        return json_object_set_new(table, key_of(value, key),
+                                   next_number(at, end)) == 0;
+    }
+    for (size_t i = 0; ok && i < json_array_size(value); i++) {
+        ok = spell(table, json_array_get(value, i), at, end);
+    }
+    json_object_foreach(value, name, part)
+    {
+        ok = ok && spell(table, part, at, end);
+    }
+    return ok;
+}
+
+json_t *hti_json_spellings(const json_t *value, const char *text, size_t len)
+{
+    json_t *table = json_object();
+
+    if (table != NULL && !spell(table, (json_t *)value, &text, text + len)) {
+        json_decref(table);
+        return NULL;
+    }
+    return table;
+}
+
+const json_t *hti_json_spelling(const json_t *spellings, const json_t *part)
+{
+    char key[KEY_SIZE];
+
+    return json_object_get(spellings, key_of(part, key));
+}

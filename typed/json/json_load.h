@@ -32,4 +32,13 @@ bool hti_json_is_wide(const json_t *value);
  * number again.  The caller frees the text.  Returns NULL without memory. */
 char *hti_json_dump(const json_t *value);
 
+/* jansson keeps a number only as a double or an int64_t.  The first function
+ * finds how the text spells each number of `value`, which hti_json_load() must
+ * have made of it with JSON_REJECT_DUPLICATES.  It returns a new table, or NULL
+ * without memory.  The second returns the spelling of a part of that value, as
+ * a string that the table owns, or NULL if that part is no number or the table
+ * is NULL. */
+json_t *hti_json_spellings(const json_t *value, const char *text, size_t len);
+const json_t *hti_json_spelling(const json_t *spellings, const json_t *part);
+
 #endif /* JSON_LOAD_H */

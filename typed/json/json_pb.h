@@ -28,6 +28,11 @@
  *   well-known types    Timestamp, Duration, FieldMask, Struct, Value,
  *                       ListValue, NullValue and the wrappers
  *
+ * The types of the Python package have two further rules.  A field whose
+ * default is not empty has a *marker*, NAME_is_empty, which [] and null set.  A
+ * list or a None within another value is in a *box*, a message with the field
+ * `value`, and may also be given without that box.
+ *
  * A Description contains neither the custom json_name of a field nor the types
  * that an Any may hold, so JSON that needs either is refused.  A JSON object
  * for a Struct or a Value is ambiguous: it may list the protobuf fields of that
@@ -110,6 +115,29 @@ hti_json_pb_decode_exact(const Hardtack__Admin__Description *description,
                          size_t len,
                          json_t **ret_value,
                          char error[JSON_PB_ERROR_MAX]);
+
+/* How hti_json_pb_import() reads a state. */
+struct json_pb_import {
+    /* [] and null set the field's marker.  Otherwise they leave the field
+     * unset, because an export writes [] for that, and on_unset() is told. */
+    bool literal;
+    void (*on_unset)(const Hardtack__Admin__Field *field,
+                     const char *path,
+                     void *arg);
+    void *arg;
+    /* The result of hti_json_spellings(), or NULL.  With it, a Decimal may be
+     * given as a number. */
+    const json_t *spellings;
+};
+/* Works as hti_json_pb_encode_exact(), with these options. */
+HT_MUSTUSE ht_err
+hti_json_pb_import(const Hardtack__Admin__Description *description,
+                   const char *type_name,
+                   const json_t *value,
+                   const struct json_pb_import *how,
+                   uint8_t **ret_data,
+                   size_t *ret_len,
+                   char error[JSON_PB_ERROR_MAX]);
 
 /* Returns whether the message's field is a map, and `entry` the type of its
  * entries.  This is the rule of typed/field.h for a described type. */

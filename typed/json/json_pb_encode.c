@@ -222,7 +222,7 @@ static ht_err put_value(struct json_pb *ctx,
     case HARDTACK__ADMIN__TYPE__FLOAT:
         return put_float(ctx, value, out);
     case HARDTACK__ADMIN__TYPE__STRING:
-        return put_string(ctx, value, out);
+        return put_string(ctx, hti_json_pb_decimal(ctx, field, value), out);
     case HARDTACK__ADMIN__TYPE__BYTES:
         return put_bytes(ctx, value, out);
     case HARDTACK__ADMIN__TYPE__MESSAGE:
@@ -459,6 +459,25 @@ static ht_err sort_values(struct json_pb *ctx,
     return HT_OK;
 }
 
+static void mark_empty_values(struct json_pb *ctx,
+                              const MESSAGE *message,
+                              const json_t *object,
+                              const json_t **values)
+{
+    const char *key;
+    json_t *value;
+
+    json_object_foreach((json_t *)object, key, value)
+    {
+        if (json_is_null(value) || json_is_array(value) ||
+            json_is_object(value)) {
+            hti_json_pb_mark_empty(
+                ctx, message, message->fields[find_field(ctx, message, key)],
+                value, values);
+        }
+    }
+}
+
 static ht_err
 check_oneof(struct json_pb *ctx, const MESSAGE *message, const json_t **values)
 {
@@ -502,7 +521,8 @@ static ht_err put_values(struct json_pb *ctx,
     return err;
 }
 
-/* Encodes an object whose keys are the fields of the message. */
+/* Encodes an object whose keys are the fields of the message, or the content of
+ * a box. */
 static ht_err put_fields(struct json_pb *ctx,
                          const MESSAGE *message,
                          const json_t *object,
@@ -512,11 +532,16 @@ static ht_err put_fields(struct json_pb *ctx,
     const json_t **values = few;
     ht_err err;
 
-    if (!json_is_object(object)) {
+    if (!json_is_object(object) &&
+        !hti_json_pb_lacks_box(ctx, message, object)) {
         return hti_json_pb_fail(ctx, "expected an object (%s)", message->name);
     }
     if (ctx->depth == JSON_PB_DEPTH_MAX) {
         return hti_json_pb_fail(ctx, "too deep");
+    }
+    if (!json_is_object(object)) {
+        few[0] = json_is_null(object) ? NULL : object;
+        return put_values(ctx, message, few, out);
     }
     if (message->n_fields > FEW_FIELDS &&
         (values = calloc(message->n_fields, sizeof(const json_t *))) == NULL) {
@@ -524,6 +549,7 @@ static ht_err put_fields(struct json_pb *ctx,
     }
     err = sort_values(ctx, message, object, values);
     if (err == HT_OK) {
+        mark_empty_values(ctx, message, object, values);
         err = put_values(ctx, message, values, out);
     }
     if (values != few) {
@@ -658,8 +684,23 @@ ht_err hti_json_pb_encode_exact(const Hardtack__Admin__Description *description,
                                 size_t *ret_len,
                                 char error[JSON_PB_ERROR_MAX])
 {
-    struct json_pb ctx = {
-        .description = description, .exact = true, .error = error};
+    return hti_json_pb_import(description, type_name, value,
+                              &(struct json_pb_import){0}, ret_data, ret_len,
+                              error);
+}
+
+ht_err hti_json_pb_import(const Hardtack__Admin__Description *description,
+                          const char *type_name,
+                          const json_t *value,
+                          const struct json_pb_import *how,
+                          uint8_t **ret_data,
+                          size_t *ret_len,
+                          char error[JSON_PB_ERROR_MAX])
+{
+    struct json_pb ctx = {.description = description,
+                          .exact = true,
+                          .import = how,
+                          .error = error};
 
     return encode(&ctx, type_name, value, ret_data, ret_len);
 }

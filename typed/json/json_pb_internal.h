@@ -34,6 +34,7 @@ struct json_pb {
     enum json_pb_forms forms;
     bool canonical; /* the decoder writes protobuf's JSON mapping */
     bool exact;     /* a field is present exactly if protobuf-c would send it */
+    const struct json_pb_import *import; /* NULL: the JSON is that of a call */
     char *error;
 };
 
@@ -76,6 +77,23 @@ ht_err hti_json_pb_unsigned(struct json_pb *ctx,
                             uint64_t *ret);
 ht_err
 hti_json_pb_double(struct json_pb *ctx, const json_t *value, double *ret);
+
+/* json_pb_python.c.  The first function sets the marker of a field that is
+ * given as `value`, if that is empty; `values` has the value of each field. The
+ * second returns whether the message is a box, and the value its content.  The
+ * third returns the digits of a number that is given for a Decimal, or else
+ * `value`. */
+void hti_json_pb_mark_empty(struct json_pb *ctx,
+                            const MESSAGE *message,
+                            const FIELD *field,
+                            const json_t *value,
+                            const json_t **values);
+bool hti_json_pb_lacks_box(const struct json_pb *ctx,
+                           const MESSAGE *message,
+                           const json_t *value);
+const json_t *hti_json_pb_decimal(const struct json_pb *ctx,
+                                  const FIELD *field,
+                                  const json_t *value);
 
 /* json_pb_known.c: a well-known type that has a form of its own in JSON. */
 struct json_pb_known {
