@@ -109,6 +109,14 @@ class Manual(Case):
         counter = await self.process(sys.executable, "counter.py", **self.options)
         self.assertEqual(await self.line(counter), "12")
 
+    async def test_the_command_for_a_zip_application(self):
+        (self.work / "fleet").mkdir()
+        (self.work / self.write("counter.py")).rename(self.work / "fleet/__main__.py")
+        await self.python(*shlex.split(re.search(r"`python (-m zipapp .*?)`", PAGE)[1]))
+        counter = await self.process(sys.executable, "fleet.pyz", **self.options)
+        self.assertEqual(await self.line(counter), "2")
+        await self.end(counter)
+
     async def test_workers(self):
         expected = "record something first\n3.0\n[2.0, 6.0]\n{'value': 3.0}\n"
         self.assertEqual(await self.python(self.write("workers.py")), expected)
