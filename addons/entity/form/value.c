@@ -132,6 +132,8 @@ const char *hte_enum_name(const Enum *type, int32_t number)
 static const int32_t *number_of(const Enum *type, const char *name)
 {
     for (size_t i = 0; i < type->n_values; i++) {
+        /* protobuf-c gives no value the name NULL. */
+        /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker) */
         if (strcmp(type->values[i]->name, name) == 0) {
             return &type->values[i]->number;
         }
