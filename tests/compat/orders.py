@@ -14,9 +14,9 @@ from trial import Trial
 ORDERS = {"migrated": "3.5 after 1", "waiting": "2.5 after 1", "fresh": "1 after 0"}
 
 
-def _start(node: Node, tree: Tree, code: str, more: str = "") -> Node:
+def _start(node: Node, tree: Tree, code: str, more: str = "", entities: str = "") -> Node:
     subprocess = node.install(*tree.python("python_orders.py"), code)
-    return node.start(tree, kv="bootstrap = yes", more=f"[entities]\nlease = 20s\n{subprocess}{more}")
+    return node.start(tree, kv="bootstrap = yes", more=f"[entities]\nlease = 20s\n{entities}{subprocess}{more}")
 
 
 def _call(node: Node, target: str, method: str, request: object = None) -> Any:
@@ -95,13 +95,16 @@ def check_forms(trial: Trial) -> None:
     node, posts = _fill(trial)
     _pause_bank(node)
     node.stop()
-    _start(node, trial.new, "second")
+    _start(node, trial.new, "second", entities="changes = strict\n")  # The release has recorded no defaults, and that is no change.
     # The new version has never run the first code, so it knows of `note` only from what the release has stored.
     node.install(*trial.new.python("python_orders.py"), "wrong")
     refused = node.cli("upgrade", "app", "-t", "60s")
     trial.expect(not refused.ok and "stores note as string" in refused.err, "the fields of earlier code are forgotten", refused.why)
     if not refused.ok:  # The wrong code cannot read the orders.
         _check_records(trial, "after the upgrade", node, posts)
+        node.must("entities", "rewrite", "order")
+        refused = node.cli("upgrade", "app", "-t", "60s")
+        trial.expect("stores note as string" in refused.err, "a migration hides the fields of earlier code", refused.why)
     _check_pause(trial, node)
     for row in posts:
         node.must("entities", "unpost", "payer/stuck", str(row["number"]), "-t", "60s")
