@@ -7,6 +7,7 @@ from harness import Skipped, contains, equal, scenario, until
 from harness.alerts import await_alerts
 from harness.store import Store
 from kv_relay_scenarios import web
+from kv_scenarios import fill_up, small_disk
 from members_scenarios import THREE, Formed
 
 
@@ -73,6 +74,25 @@ def member_that_has_no_data_yet(scene):
     equal(probes(node), (200, 503))
     until("the check names the cause", lambda: "has not caught up" in node.run("status", "--check", "-t", "1s", code=None).err)
     store.add(2)
+    await_healthy(node)
+
+
+@scenario
+def member_that_is_behind(scene):
+    """It knows the leader and reads through it, but its disk has no room for the writes that it has missed."""
+    disk = small_disk(scene, "disk", 16 << 20)
+    store = Store(scene, directories={3: disk + "/store"})
+    node = store.nodes[3]
+    node.stop()
+    remove_filler = fill_up(disk)
+    os.truncate(disk + "/filler", os.path.getsize(disk + "/filler") - (256 << 10))
+    for key in range(4):
+        store.nodes[1].run("kv", "put", key, "-", stdin=b"x" * 500000)
+    store.options = [*store.options, "--gateway-port", "any"]
+    store.start(3)
+    until("the check names the cause", lambda: "has not caught up" in node.run("status", "--check", "-t", "1s", code=None).err)
+    equal((probes(node), node.metric("hardtack_store_has_leader")), ((200, 503), 1))
+    remove_filler()
     await_healthy(node)
 
 
