@@ -178,7 +178,7 @@ class Constraints(Case):
         class Limits(pydantic.BaseModel):
             pass
 
-        naive = datetime(2030, 1, 1)  # noqa: DTZ001
+        naive = datetime(2030, 1, 1)
         for hint, good, bad in (
             (pydantic.PositiveInt, 1, -500),
             (pydantic.PositiveInt | None, None, 0),
