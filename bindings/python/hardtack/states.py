@@ -54,7 +54,7 @@ class Data(Actor):
         raise NotImplementedError
 
 
-_migration_of: Callable[[type[Entity]], Migration | None] = functools.cache(migration_of)
+_migration_of: Callable[..., Migration | None] = functools.cache(migration_of)
 
 
 async def _ask(node: "Node", name: str, timeout: Seconds | None, **request: Any) -> Page:
