@@ -185,8 +185,25 @@ static void depots_unlock(void)
     }
 }
 
+/* The sanitizers that replace malloc() define this function. */
+extern void sanitizer_hook(void) __asm__("__sanitizer_get_allocated_size")
+    __attribute__((weak));
+
+/* A checker sees a use after free only if the block goes back to malloc. */
+static bool has_memory_checker(void)
+{
+    const char *preloaded = getenv("LD_PRELOAD");
+
+    return sanitizer_hook != NULL ||
+           (preloaded != NULL &&
+            strstr(preloaded, "vgpreload_memcheck") != NULL);
+}
+
+static bool is_checked;
+
 static void depots_init(void)
 {
+    is_checked = has_memory_checker();
     for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
         pthread_mutex_init(&depots[class].lock, NULL);
     }
@@ -196,13 +213,14 @@ static void depots_init(void)
     (void)pthread_atfork(depots_lock, depots_unlock, depots_unlock);
 }
 
-/* Returns NULL without memory; the caller then works without a cache. */
+/* Returns NULL without memory, or under a memory checker.  The caller then
+ * works without a cache. */
 static __attribute__((noinline)) struct hti_cache *cache_new(void)
 {
     struct hti_cache *c;
 
     pthread_once(&depots_once, depots_init);
-    c = calloc(1, sizeof *c);
+    c = is_checked ? NULL : calloc(1, sizeof *c);
     if (c == NULL || pthread_setspecific(cache_key, c) != 0) {
         free(c);
         return NULL;
