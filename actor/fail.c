@@ -28,9 +28,10 @@ static uint32_t control_of(const ht_actor *self)
 
 ht_err ht_actor_fail(ht_actor *self, const char *text)
 {
+    HTI_ENTER(self);
     char name[HTI_NAME_BYTES_MAX + 1], title[HTI_NAME_BYTES_MAX + 1];
 
-    if (self == NULL || self != ht_current() || text == NULL) {
+    if (self == NULL || text == NULL) {
         return HT_EINVAL;
     }
     (void)hti_directory_name(self->node->directory, self->self_pid, name);

@@ -5,8 +5,6 @@
  * To start and end:
  *   ht_node_start()    starts a node in this process.
  *   ht_connect_wait()  connects the node to another node.
- *   ht_node_run()      waits until the node is told to stop.
- *   ht_node_drain()    waits until all messages are handled or sent.
  *   ht_node_free()     ends the node and its actors.
  *
  * To send:
@@ -18,6 +16,8 @@
  *
  * To receive and answer:
  *   ht_spawn()         starts an actor, whose handler gets each message.
+ *   ht_attach()        gives one of the program's threads a mailbox instead.
+ *   ht_receive_any()   takes the next message or event out of that mailbox.
  *   ht_msg_variant()   returns the method name of a message.
  *   ht_msg_args()      returns the bytes of a message.
  *   ht_reply_ok()      answers a call.

@@ -1103,12 +1103,12 @@ void cast_wait(ht_node *node,
     check(ht_cast_wait(node, &to, found.name, args.data, args.len));
 }
 
-/** Takes the next message or event of the running actor, as ht_receive_any()
- * does.  Returns nothing after the timeout. */
-inline std::optional<ht_received> receive(uint32_t timeout_ms = HT_INFINITE)
+namespace detail
+{
+inline std::optional<ht_received> receive(ht_actor *actor, uint32_t timeout_ms)
 {
     ht_received got = {};
-    const ht_err err = ht_receive_any(ht_current(), timeout_ms, &got);
+    const ht_err err = ht_receive_any(actor, timeout_ms, &got);
 
     if (err == HT_ETIMEDOUT) {
         return std::nullopt;
@@ -1116,6 +1116,49 @@ inline std::optional<ht_received> receive(uint32_t timeout_ms = HT_INFINITE)
     check(err);
     return got;
 }
+} // namespace detail
+
+/** Takes the next message or event of the running actor, as ht_receive_any()
+ * does.  Returns nothing after the timeout. */
+inline std::optional<ht_received> receive(uint32_t timeout_ms = HT_INFINITE)
+{
+    return detail::receive(ht_current(), timeout_ms);
+}
+
+/** Owns the mailbox of the thread that has made it, as ht_attach() gives it.  It
+ * converts to `ht_actor *` for the C API, and must stay on that thread. */
+class mailbox
+{
+  public:
+    explicit mailbox(ht_node *node, const ht_actor_spec &spec = {})
+    {
+        check(ht_attach(node, &spec, &self_));
+    }
+    mailbox(const mailbox &) = delete;
+    mailbox &operator=(const mailbox &) = delete;
+    ~mailbox()
+    {
+        ht_detach(self_);
+    }
+
+    operator ht_actor *() const noexcept
+    {
+        return self_;
+    }
+    /** Returns the descriptor of ht_attach_fd(). */
+    int fd() const noexcept
+    {
+        return ht_attach_fd(self_);
+    }
+    /** Works as ht::receive(). */
+    std::optional<ht_received> receive(uint32_t timeout_ms = HT_INFINITE)
+    {
+        return detail::receive(self_, timeout_ms);
+    }
+
+  private:
+    ht_actor *self_ = nullptr;
+};
 
 /** Runs body(ht_actor *self) as a new actor that may wait, and blocks until it
  * has ended, as ht_act_wait() does.  The body's exception ends that actor

@@ -4,7 +4,7 @@
 .PHONY: cross-messages
 
 MESSAGES      := $(BUILD)/tests/cross/messages
-MESSAGES_ENDS := $(addprefix $(MESSAGES),_sender.o _signals.o _receiver.o .pb-c.o)
+MESSAGES_ENDS := $(addprefix $(MESSAGES),_sender.o _signals.o _receiver.o _thread.o .pb-c.o)
 
 tests: $(MESSAGES)_plugin.so $(MESSAGES)_memory
 

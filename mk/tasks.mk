@@ -63,6 +63,7 @@ newest: ## releasing: build and test with the newest libraries of conda-forge (n
 bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
+	$(Q)$(BUILD)/bench/attach 20
 	$(Q)bench/run-crowd --build $(BUILD)
 	$(Q)bench/run-distance --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD) --cookie

@@ -79,7 +79,7 @@ static bool needs_term(ht_actor *self, ht_call call, const ht_args *args)
     struct hti_origin origin;
     uint8_t instance[INSTANCE_BYTES];
 
-    if (self == NULL || self != ht_current() || hti_args_is_closed(args) ||
+    if (hti_args_is_closed(args) ||
         hti_rt_call_origin(self, call, &origin) != HT_OK) {
         return false;
     }

@@ -93,7 +93,7 @@ static HTI_AFTER_WAIT ht_err await_room(ht_node *node,
     }
     wait.call = &shown;
     key = hti_relation_key_of_wait(node, &wait, full);
-    err = ht_ref_equal(key.watcher, full) && wait.actor != NULL
+    err = ht_ref_equal(hti_sender(node), full)
               ? HT_EBUSY
               : hti_relation_await_room(node, &key);
     if (err == HT_OK) {
@@ -234,7 +234,7 @@ static HTI_AFTER_WAIT bool lacks_stack(const ht_node *node)
 {
     const ht_actor *self = hti_caller(node);
 
-    return self != NULL && hti_inbox_of(self)->fiber == NULL;
+    return self != NULL && !hti_inbox_has_stack(hti_inbox_of(self));
 }
 
 /* Sends a refused cast above the limits.  Otherwise no more workers could

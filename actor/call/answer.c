@@ -15,6 +15,7 @@
  * to start it again. */
 #include "actor/call/cancel.h"
 #include "actor/call/shed.h"
+#include "actor/mailbox/attach.h"
 #include "actor/sched/timer.h"
 #include "actor/trace/trace.h"
 
@@ -302,6 +303,7 @@ void hti_answer_trace(ht_actor *a, ht_call call, const ht_msg *msg)
 
 void ht_trace_resume(ht_actor *self, ht_call call)
 {
+    HTI_ENTER(self);
     const struct hti_answer *answer =
         hti_is_current(self) ? hti_answer_find(self, call) : NULL;
 
@@ -403,6 +405,7 @@ static ht_err not_open(ht_call call)
 
 ht_err ht_reply_ok(ht_actor *self, ht_call call, const void *data, size_t len)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer;
 
     if (!hti_is_current(self) || (data == NULL && len > 0)) {
@@ -430,6 +433,7 @@ bool hti_is_callee_error(ht_err code)
 ht_err
 ht_reply_error(ht_actor *self, ht_call call, ht_err code, const char *reason)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer;
 
     if (!hti_is_current(self)) {
@@ -447,7 +451,9 @@ ht_reply_error(ht_actor *self, ht_call call, ht_err code, const char *reason)
 ht_err
 hti_rt_call_origin(ht_actor *self, ht_call call, struct hti_origin *ret_origin)
 {
-    const struct hti_answer *answer = hti_answer_find(self, call);
+    HTI_ENTER(self);
+    const struct hti_answer *answer =
+        self != NULL ? hti_answer_find(self, call) : NULL;
 
     if (answer == NULL) {
         return HT_ENOENT;

@@ -53,6 +53,9 @@ static void sign(ht_node *node,
         origin->caller = ht_self(self);
         origin->lasting = self->lifecycle == HTI_LIFECYCLE_ENDING;
         view->from = self->self_pid;
+    } else {
+        origin->caller = hti_sender(node);
+        view->from = origin->caller.pid;
     }
     view->demand = origin->demand;
     view->forwards = origin->forwards;
@@ -176,6 +179,7 @@ HTI_FLAT ht_err ht_call_async(ht_actor *self,
                               void *arg,
                               ht_call_id *ret_call)
 {
+    HTI_ENTER(self);
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
 
@@ -195,6 +199,7 @@ ht_err ht_call_name_async(ht_actor *self,
                           void *arg,
                           ht_call_id *ret_call)
 {
+    HTI_ENTER(self);
     struct hti_view view;
     ht_err err = hti_view_of_name(self != NULL ? self->node : NULL, node_name,
                                   name, variant, args, args_len, &view);
@@ -224,6 +229,7 @@ find_call_of(ht_actor *self, ht_call_id call, struct hti_flight **ret_flight)
 ht_err
 ht_call_set_drop(ht_actor *self, ht_call_id call, void (*drop)(void *arg))
 {
+    HTI_ENTER(self);
     struct hti_flight *f;
     ht_err err = find_call_of(self, call, &f);
 
@@ -235,6 +241,7 @@ ht_call_set_drop(ht_actor *self, ht_call_id call, void (*drop)(void *arg))
 
 ht_err ht_call_cancel(ht_actor *self, ht_call_id call)
 {
+    HTI_ENTER(self);
     struct hti_flight *f;
     ht_err err = find_call_of(self, call, &f);
 

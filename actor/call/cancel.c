@@ -4,6 +4,7 @@
  * stops waiting, and the writing end of streams, which are calls with many
  * replies.  It keeps the records that both need (cancel.h). */
 #include "actor/call/cancel.h"
+#include "actor/mailbox/attach.h"
 
 #include <stdlib.h>
 
@@ -198,7 +199,7 @@ static ht_err run_letter(ht_actor *self, void *letter)
         (void)ht_reply_error(self, i->call, state, NULL);
     }
     if (on_change != NULL) {
-        on_change(self, i->call, state, i->arg);
+        on_change(hti_self_for_callback(self), i->call, state, i->arg);
     }
     unref(i);
     return HT_OK;
@@ -456,6 +457,7 @@ ht_err ht_call_watch(ht_actor *self,
                      void (*drop)(void *arg),
                      void *arg)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer;
     ht_err err = on_change != NULL ? find_open(self, call, &answer) : HT_EINVAL;
 
@@ -539,6 +541,7 @@ static ht_err take_nothing(const struct hti_msg_call *call, void *arg)
 
 static void on_paused(ht_actor *self, const ht_reply *reply, void *arg)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer =
         hti_answer_find(self, (ht_call){(uintptr_t)arg});
 
@@ -564,6 +567,7 @@ static ht_err pause_for_link(ht_actor *self, struct hti_cancel_record *i)
 
 ht_err ht_reply_more(ht_actor *self, ht_call call, const void *data, size_t len)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer;
     ht_err err = find_stream(self, call, &answer);
 
@@ -614,6 +618,7 @@ static ht_err wait_for_demand(const struct hti_answer *answer)
 ht_err
 ht_reply_more_wait(ht_actor *self, ht_call call, const void *data, size_t len)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer;
     ht_err err = find_stream(self, call, &answer);
 

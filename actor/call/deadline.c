@@ -50,6 +50,7 @@ uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent)
 
 uint32_t ht_call_left_ms(ht_actor *self, ht_call call)
 {
+    HTI_ENTER(self);
     struct hti_answer *answer =
         hti_is_current(self) ? hti_answer_find(self, call) : NULL;
 

@@ -577,7 +577,7 @@ void hti_flight_run(ht_actor *self, struct hti_flight *f)
         resume_trace(f);
     }
     if (!f->cancelled && f->on_reply != NULL) {
-        f->on_reply(self, &f->reply, f->arg);
+        f->on_reply(hti_self_for_callback(self), &f->reply, f->arg);
     }
     drop(f);
 }

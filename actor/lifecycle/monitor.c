@@ -8,6 +8,7 @@
  * gets the same event as if the target had ended a moment later.  If the target
  * has only begun to end, a monitor waits until that is complete. */
 #include "actor/lifecycle/relation.h"
+#include "actor/mailbox/attach.h"
 
 /* HT_ENOPROC, HT_ENOCONN: ref has ended.  relate() checks an actor here. */
 static ht_err state_of(ht_node *node, ht_ref ref)
@@ -177,6 +178,7 @@ ht_err hti_relation_await_room(ht_node *node,
 
 ht_err ht_monitor(ht_actor *self, ht_ref ref, ht_monitor_id *ret_monitor)
 {
+    HTI_ENTER(self);
     struct hti_relation_key key;
     ht_err err;
 
@@ -195,6 +197,7 @@ ht_err ht_monitor(ht_actor *self, ht_ref ref, ht_monitor_id *ret_monitor)
 
 ht_err ht_demonitor(ht_actor *self, ht_monitor_id monitor)
 {
+    HTI_ENTER(self);
     struct hti_relation_key key;
 
     if (!hti_is_current(self)) {
@@ -206,6 +209,7 @@ ht_err ht_demonitor(ht_actor *self, ht_monitor_id monitor)
 
 ht_err ht_link(ht_actor *self, ht_ref ref)
 {
+    HTI_ENTER(self);
     struct hti_relation_key key;
 
     if (!hti_is_current(self)) {
@@ -218,6 +222,7 @@ ht_err ht_link(ht_actor *self, ht_ref ref)
 
 ht_err ht_unlink(ht_actor *self, ht_ref ref)
 {
+    HTI_ENTER(self);
     struct hti_relation_key key;
 
     if (!hti_is_current(self)) {
@@ -229,6 +234,7 @@ ht_err ht_unlink(ht_actor *self, ht_ref ref)
 
 ht_err ht_notify_writable(ht_actor *self, ht_ref ref)
 {
+    HTI_ENTER(self);
     struct hti_relation_key key;
 
     if (!hti_is_current(self)) {

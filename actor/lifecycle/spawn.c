@@ -562,5 +562,9 @@ void ht_set_state(ht_actor *self, void *state)
 
 void ht_trap_exit(ht_actor *self, bool trap)
 {
-    self->trap_exit = trap;
+    HTI_ENTER(self);
+
+    if (self != NULL) {
+        self->trap_exit = trap;
+    }
 }

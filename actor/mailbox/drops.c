@@ -62,6 +62,8 @@ void hti_count_dropped(ht_actor *a)
 /* A late sender to the slot's previous actor may have left HTI_DROPS_TOLD. */
 ht_err ht_monitor_drops(ht_actor *self)
 {
+    HTI_ENTER(self);
+
     if (!hti_is_current(self)) {
         return HT_EINVAL;
     }

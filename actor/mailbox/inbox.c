@@ -453,6 +453,8 @@ static ht_err stash(ht_actor *a, const ht_msg *msg, ht_call call)
 
 ht_err ht_stash(ht_actor *self, const ht_msg *msg, ht_call call)
 {
+    HTI_ENTER(self);
+
     if (!hti_is_current(self) || msg == NULL ||
         (msg->call != NULL) != (call.id != 0) || hti_layer_answers(self)) {
         return HT_EINVAL;
@@ -462,6 +464,8 @@ ht_err ht_stash(ht_actor *self, const ht_msg *msg, ht_call call)
 
 void ht_unstash(ht_actor *self)
 {
+    HTI_ENTER(self);
+
     if (hti_is_current(self) && self->has_inbox) {
         unstash(self);
     }

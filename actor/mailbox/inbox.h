@@ -65,7 +65,8 @@ struct hti_inbox {
     struct hti_items stash;
     uint64_t stash_load, passed_load; /* HTI_LOAD_* */
 
-    struct hti_filter *filter; /* see filter.h; may be NULL */
+    struct hti_attachment *attachment; /* see attach.h; may be NULL */
+    struct hti_filter *filter;         /* see filter.h; may be NULL */
     /* It is set while the mailbox is in trouble (call/shed.h), also if the
      * actor does not use the lists of the inbox. */
     struct hti_overload *overload;
@@ -113,6 +114,12 @@ struct hti_inbox *hti_inbox_allocate(ht_actor *actor);
 static inline struct hti_wait *hti_inbox_wait(const struct hti_inbox *inbox)
 {
     return atomic_load_explicit(&inbox->wait, memory_order_acquire);
+}
+
+/* Returns whether the running callback has a stack on which it can wait. */
+static inline bool hti_inbox_has_stack(const struct hti_inbox *inbox)
+{
+    return inbox->fiber != NULL || inbox->attachment != NULL;
 }
 
 /* Whether the actor's messages and answers go through a layer, as an entity's.

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "actor/mailbox/attach.h"
 #include "actor/sched/sched.h"
 #include "actor/state/state.h"
 
@@ -65,7 +66,18 @@ struct hti_event_item {
     struct hti_item item;
     ht_event event;
     void (*release)(struct hti_item *item);
+    ht_actor *counted_by; /* the slot whose `news` includes it, or NULL */
 };
+
+/* After this, the item needs nothing of its node. */
+static inline void hti_event_item_uncount(struct hti_event_item *item)
+{
+    if (item->counted_by != NULL) {
+        atomic_fetch_sub_explicit(&item->counted_by->news, 1,
+                                  memory_order_relaxed);
+        item->counted_by = NULL;
+    }
+}
 
 /* A function to run in a turn of the actor.  If it is bounced, drop runs
  * instead, on any thread.  Made by hti_alloc(). */
@@ -155,13 +167,16 @@ ht_err hti_view_of_name(ht_node *node,
                         const void *args,
                         size_t args_len,
                         struct hti_view *ret_view);
-/* Returns the actor of node whose callback this thread runs, or a zero ref. */
+/* Returns the actor of node whose callback this thread runs, or else the actor
+ * that it has attached, or else a zero ref. */
 static inline ht_ref hti_sender(const ht_node *node)
 {
     const ht_actor *a = hti_caller(node);
 
-    return HTI_MOSTLY(a != NULL) ? (ht_ref){node->local_handle, a->self_pid}
-                                 : (ht_ref){0};
+    if (HTI_MOSTLY(a != NULL)) {
+        return (ht_ref){node->local_handle, a->self_pid};
+    }
+    return hti_attachments != NULL ? hti_attached_ref(node) : (ht_ref){0};
 }
 /* Casts to a local actor.  Fails with HT_ENOPROC, HT_EBUSY or HT_ENOMEM. */
 ht_err hti_cast_local(ht_node *node, const struct hti_view *view);

@@ -43,12 +43,16 @@ open_message(ht_actor *a, struct hti_inbox *in, ht_call *ret_call)
 
 /* Prepares the wait, and frees what the previous receive has returned. */
 static inline ht_err
-begin(ht_actor *self, struct hti_wait *wait, const char *what)
+begin(const struct hti_entry *entry, struct hti_wait *wait, const char *what)
 {
-    ht_err err = hti_is_current(self) && !hti_layer_answers(self)
-                     ? hti_wait_init(wait, self->node, what)
-                     : HT_EINVAL;
+    ht_actor *self = entry->self;
+    ht_err err;
 
+    if (self == NULL) {
+        return entry->entered != NULL ? HT_ECANCELLED : HT_EINVAL;
+    }
+    err = hti_layer_answers(self) ? HT_EINVAL
+                                  : hti_wait_init(wait, self->node, what);
     if (err == HT_OK) {
         forget_message(self, hti_inbox_of(self));
         hti_inbox_forget_event(hti_inbox_of(self));
@@ -66,10 +70,11 @@ ht_err ht_receive(ht_actor *self,
                   const ht_msg **ret_msg,
                   ht_call *ret_call)
 {
+    HTI_ENTER(self);
     struct hti_wait wait;
     uint64_t deadline_ns;
     ht_err err = ret_msg != NULL && ret_call != NULL
-                     ? begin(self, &wait, "a message")
+                     ? begin(&entry, &wait, "a message")
                      : HT_EINVAL;
 
     if (err != HT_OK) {
@@ -185,7 +190,11 @@ static bool take(ht_actor *a, struct hti_item *item, ht_received *got)
     if (item->kind != HTI_ITEM_MESSAGE) {
         bool is_noticed = take_other(a, item);
 
-        got->event = in->event.kind != 0 ? &in->event : NULL;
+        if (in->event.kind != 0) {
+            got->event = in->attachment != NULL
+                             ? hti_attachment_keep(in->attachment, &in->event)
+                             : &in->event;
+        }
         return is_noticed;
     }
     in->received = hti_msg_of(item);
@@ -195,10 +204,11 @@ static bool take(ht_actor *a, struct hti_item *item, ht_received *got)
 
 ht_err ht_receive_any(ht_actor *self, uint32_t timeout_ms, ht_received *ret_got)
 {
+    HTI_ENTER(self);
     struct hti_wait wait;
     uint64_t deadline_ns;
     ht_received got;
-    ht_err err = ret_got != NULL ? begin(self, &wait, "a message or an event")
+    ht_err err = ret_got != NULL ? begin(&entry, &wait, "a message or an event")
                                  : HT_EINVAL;
 
     if (err != HT_OK) {

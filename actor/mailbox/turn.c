@@ -101,7 +101,7 @@ static ht_err run_function(ht_actor *a, struct hti_function *f)
 {
     a->jobs -= f->item.kind == HTI_ITEM_DONE;
     hti_trace_enter(&f->trace);
-    f->run(a, f->arg);
+    f->run(hti_self_for_callback(a), f->arg);
     hti_free(f);
     return HT_OK;
 }

@@ -114,7 +114,6 @@ struct news {
 
 struct news_item {
     struct hti_event_item event;
-    ht_actor *watcher; /* its slot, which outlives it */
     struct news *news;
 };
 
@@ -172,7 +171,7 @@ static void news_item_release(struct hti_item *item)
 {
     struct news_item *self = (struct news_item *)(void *)item;
 
-    atomic_fetch_sub_explicit(&self->watcher->news, 1, memory_order_relaxed);
+    hti_event_item_uncount(&self->event);
     news_unref(self->news);
     hti_free(self);
 }
@@ -192,7 +191,7 @@ static void news_post(ht_node *node, uint64_t pid, struct news *news)
         return;
     }
     atomic_fetch_add_explicit(&news->refs, 1, memory_order_relaxed);
-    item->watcher = watcher;
+    item->event.counted_by = watcher;
     item->news = news;
     item->event.item.kind = HTI_ITEM_EVENT;
     item->event.event = news->event;
@@ -528,16 +527,21 @@ watch_groups(ht_actor *self, const char *scope, const char *group, bool follows)
 
 ht_err ht_group_monitor(ht_actor *self, const char *scope, const char *group)
 {
+    HTI_ENTER(self);
+
     return watch_groups(self, scope, group, false);
 }
 
 ht_err ht_group_follow(ht_actor *self, const char *scope, const char *group)
 {
+    HTI_ENTER(self);
+
     return watch_groups(self, scope, group, true);
 }
 
 ht_err ht_group_demonitor(ht_actor *self, const char *scope, const char *group)
 {
+    HTI_ENTER(self);
     struct pattern pattern;
 
     return hti_is_current(self) && pattern_read(&pattern, scope, group)
@@ -551,6 +555,7 @@ ht_err hti_directory_follow_nodes(
                       void (*fn)(const ht_peer_info *info, void *arg),
                       void *arg))
 {
+    HTI_ENTER(self);
     struct present present = {0};
     ht_err err;
 
@@ -568,6 +573,8 @@ ht_err hti_directory_follow_nodes(
 
 ht_err ht_monitor_nodes(ht_actor *self, bool on)
 {
+    HTI_ENTER(self);
+
     if (!hti_is_current(self)) {
         return HT_EINVAL;
     }

@@ -129,6 +129,7 @@ static struct notes *lock_other(ht_node *node, uint64_t pid)
 
 ht_err ht_set_label(ht_actor *self, const char *label)
 {
+    HTI_ENTER(self);
     char text[HT_LABEL_MAX + 1] = "";
     struct notes *notes;
 

@@ -161,6 +161,7 @@ ht_err ht_block(ht_actor *self,
                 void (*drop)(void *arg),
                 void *arg)
 {
+    HTI_ENTER(self);
     struct hti_pool *pool;
     struct job *job;
     int code = 0;

@@ -147,6 +147,7 @@ static ht_err watch(ht_actor *self,
 ht_err
 ht_watch(ht_actor *self, int fd, int events, ht_watch_fn on_ready, void *arg)
 {
+    HTI_ENTER(self);
     struct hti_use use;
     ht_err err;
 
@@ -261,7 +262,7 @@ ht_err hti_watch_run(ht_actor *self, struct hti_watch *w)
     events = w->removed ? 0 : w->ready & w->events;
     hti_unuse(&use);
     if (events != 0) {
-        err = w->on_ready(self, w->fd, events, w->arg);
+        err = w->on_ready(hti_self_for_callback(self), w->fd, events, w->arg);
     }
     again = watch_again(self, w);
     return err != HT_OK ? err : again;

@@ -265,6 +265,7 @@ ht_err ht_timer_start(ht_actor *self,
                       void *arg,
                       ht_timer_id *ret_timer)
 {
+    HTI_ENTER(self);
     struct hti_timer *t;
     ht_err err;
 
@@ -288,6 +289,7 @@ ht_err ht_send_after(ht_actor *self,
                      ht_msg **msg,
                      ht_timer_id *ret_timer)
 {
+    HTI_ENTER(self);
     struct hti_timer *t;
     ht_err err;
 
@@ -310,6 +312,7 @@ ht_err ht_send_after(ht_actor *self,
 
 uint32_t ht_timer_left_ms(ht_actor *self, ht_timer_id timer)
 {
+    HTI_ENTER(self);
     const struct hti_timer *t =
         hti_is_current(self) ? timer_find(self, timer.id) : NULL;
 
@@ -321,6 +324,7 @@ uint32_t ht_timer_left_ms(ht_actor *self, ht_timer_id timer)
 
 ht_err ht_timer_cancel(ht_actor *self, ht_timer_id timer)
 {
+    HTI_ENTER(self);
     struct hti_timer *t;
 
     if (!hti_is_current(self)) {

@@ -42,6 +42,14 @@ static struct hti_relation *relation_of(struct hti_item *item)
     return HTI_CONTAINER(item, struct hti_relation, item);
 }
 
+static bool ends_wait(const ht_actor *a, struct hti_item *item)
+{
+    const struct hti_wait *wait = hti_inbox_wait(hti_inbox_of(a));
+
+    return wait != NULL && item->kind == HTI_ITEM_TIMER &&
+           timer_of(item) == wait->timer;
+}
+
 /* Whether an item must not wait until the callback has returned, which a main
  * loop never does. */
 static bool is_urgent(const ht_actor *a, struct hti_item *item)
@@ -50,8 +58,7 @@ static bool is_urgent(const ht_actor *a, struct hti_item *item)
         return true;
     }
     if (item->kind == HTI_ITEM_TIMER) {
-        return timer_of(item) == hti_inbox_wait(hti_inbox_of(a))->timer ||
-               hti_timer_is_silent(timer_of(item));
+        return ends_wait(a, item) || hti_timer_is_silent(timer_of(item));
     }
     if (item->kind == HTI_ITEM_SIGNAL) {
         return hti_relation_is_fatal(a, relation_of(item)) ||
@@ -75,8 +82,7 @@ static void run_silent(ht_actor *a, struct hti_item *item)
     }
 }
 
-static HTI_RARE void
-handle_urgent(ht_actor *a, struct hti_wait *wait, struct hti_item *item)
+static HTI_RARE void handle_urgent(ht_actor *a, struct hti_item *item)
 {
     if (item->pid != a->self_pid) {
         hti_item_bounce(a->node, item);
@@ -85,8 +91,8 @@ handle_urgent(ht_actor *a, struct hti_wait *wait, struct hti_item *item)
     } else if (item->kind == HTI_ITEM_SIGNAL &&
                hti_relation_is_fatal(a, relation_of(item))) {
         hti_relation_cancel_wait(a, relation_of(item));
-    } else if (item->kind == HTI_ITEM_TIMER && timer_of(item) == wait->timer) {
-        wait->expired = true;
+    } else if (ends_wait(a, item)) {
+        hti_inbox_wait(hti_inbox_of(a))->expired = true;
         hti_item_bounce(a->node, item);
     } else {
         run_silent(a, item);
@@ -129,16 +135,22 @@ static ht_err result_of(ht_actor *a, struct hti_wait *wait)
     return wait->expired ? HT_ETIMEDOUT : HT_EBUSY;
 }
 
-bool hti_wait_poll(ht_actor *a)
+void hti_wait_handle_urgent(ht_actor *a)
 {
-    struct hti_inbox *in = hti_inbox_of(a);
-    struct hti_wait *wait = hti_inbox_wait(in);
     struct hti_item *item;
 
     while (hti_inbox_has_new(a) &&
            (item = hti_inbox_look_ahead(a, is_urgent)) != NULL) {
-        handle_urgent(a, wait, item);
+        handle_urgent(a, item);
     }
+}
+
+bool hti_wait_poll(ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    struct hti_wait *wait = hti_inbox_wait(in);
+
+    hti_wait_handle_urgent(a);
     in->result = result_of(a, wait);
     if (in->result == HT_EBUSY) {
         return false;
@@ -218,7 +230,7 @@ HTI_FLAT ht_err hti_wait_init(struct hti_wait *wait,
         hti_latch_init(&wait->latch);
         return HT_OK;
     }
-    return hti_inbox_of(a)->fiber != NULL ? HT_OK : HT_EOVERLOAD;
+    return hti_inbox_has_stack(hti_inbox_of(a)) ? HT_OK : HT_EOVERLOAD;
 }
 
 void hti_wait_fini(struct hti_wait *wait)
@@ -254,6 +266,10 @@ ht_err hti_wait_until(struct hti_wait *wait,
     wait->kind = kind;
     wait->timer = NULL;
     wait->expired = deadline_ns == 0;
+    if (HTI_SELDOM(in->attachment != NULL)) {
+        atomic_store_explicit(&in->wait, wait, memory_order_release);
+        return hti_attachment_wait(in->attachment, wait, deadline_ns);
+    }
     if (!wait->expired && deadline_ns != UINT64_MAX &&
         hti_timer_new(wait->actor, deadline_ns, 0, &wait->timer) != HT_OK) {
         return HT_ENOMEM;
@@ -289,6 +305,8 @@ ht_err hti_pause(ht_node *node, uint32_t ms, const char *what)
 
 ht_err ht_sleep(ht_actor *self, uint32_t ms)
 {
+    HTI_ENTER(self);
+
     return hti_is_current(self) ? hti_pause(self->node, ms, "time to pass")
                                 : HT_EINVAL;
 }

@@ -93,6 +93,9 @@ bool hti_block_on(ht_node *node, struct hti_latch *latch, uint32_t ms);
  * do. */
 ht_err hti_pause(ht_node *node, uint32_t ms, const char *what);
 
+/* For the runner of an actor with ht_actor_spec.waits: looks at the new items,
+ * and handles those that must not wait until the actor receives them. */
+void hti_wait_handle_urgent(ht_actor *actor);
 /* For the runner of an actor that waits: true if the wait has ended, and the
  * callback must be resumed. */
 bool hti_wait_poll(ht_actor *actor);

@@ -520,6 +520,7 @@ static void deliver(ht_actor *self, const ht_reply *reply, void *arg)
 
 static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 {
+    HTI_ENTER(self);
     struct spawn *s = arg;
     struct hti_flight *outer = hti_flight_pending(s->node, s->tag);
 
@@ -581,6 +582,7 @@ ht_err ht_spawn_on_async(ht_actor *self,
                          void *arg,
                          ht_call_id *ret_call)
 {
+    HTI_ENTER(self);
     ht_err err;
 
     if (!hti_is_current(self) || on_spawned == NULL) {

@@ -20,8 +20,8 @@
  * The following rules hold unless a function's comment says otherwise.
  *
  * Threads: Any thread may call a function that takes an ht_node, even from
- * within a callback.  A function that takes `ht_actor *self` may be called only
- * from a callback of that actor, and returns HT_EINVAL elsewhere.
+ * within a callback.  A function that takes `ht_actor *self` returns HT_EINVAL
+ * unless a callback of that actor, or its attached thread (wait.h), calls it.
  *
  * Blocking: A function blocks only if its name ends in "_wait".  Those
  * functions may be called by an *ordinary thread*, which is a thread that is

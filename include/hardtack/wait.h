@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hardtack/wait.h - lets sequential code send and receive as an Erlang process
- * does: a cast that waits for room, and a receive that also takes events.
+ * does: a cast that waits for room, a receive that also takes events, and a
+ * mailbox for a thread of the program.
  *
  *   err = ht_cast_wait(node, &(ht_dest){.name = "collector"}, "Done", data, n);
  *
@@ -84,9 +85,9 @@ HT_API HT_MUSTUSE ht_err ht_receive_any(ht_actor *self,
 
 /**
  * Runs body(self, arg) as a new actor that may wait, and blocks until that
- * actor has ended.  A thread has no mailbox, so this is how it receives,
- * monitors and links.  `arg` may point to the caller's local variables.  The
- * body may run on any thread.
+ * actor has ended.  So a thread can receive, monitor and link for a while,
+ * also on a simulated node.  `arg` may point to the caller's local variables.
+ * The body may run on any thread.
  *
  * Returns what the body has returned, or an error of ht_spawn().  If the body
  * returns an error, its actor ends abnormally, and so do the actors that are
@@ -96,6 +97,53 @@ HT_API HT_MUSTUSE ht_err ht_receive_any(ht_actor *self,
 HT_API HT_MUSTUSE ht_err ht_act_wait(ht_node *node,
                                      ht_err (*body)(ht_actor *self, void *arg),
                                      void *arg);
+
+/**
+ * Gives the calling thread a mailbox: it makes an actor without callbacks,
+ * which that thread owns.  The thread may pass the actor as `self` at any time.
+ * It takes its messages, events and replies with ht_receive_any(), which also
+ * runs the callbacks of asynchronous calls.  Outside those callbacks,
+ * ht_current() is NULL, and the thread may use every function that blocks.
+ *
+ * All that the thread sends on this node comes from the actor, so ht_msg_from()
+ * names it.  Its calls inherit no deadline from a call that it has received.
+ *
+ * spec may be NULL.  It gives the name and the mailbox's limits as for
+ * ht_spawn(), and its arg is the first ht_state().  The actor has the label
+ * "thread" with the thread's id.
+ *
+ * A stop, a kill, a fatal link and ht_node_free() end the actor at once, unless
+ * the thread is in one of those callbacks.  Receiving then returns
+ * HT_ECANCELLED.  `self` and what was last received stay valid until
+ * ht_detach(), but after ht_node_free() `self` may only be passed to the
+ * functions that receive and reply.  Functions that were set to drop an
+ * argument run on a thread of the node when the actor ends.
+ *
+ * Returns HT_EINVAL if spec has a behavior, if the node is single-threaded or
+ * simulated, inside a callback, and if the thread has an actor on this node
+ * already.  Returns HT_EIO without a free descriptor, and otherwise the errors
+ * of ht_spawn().
+ */
+HT_API HT_MUSTUSE ht_err ht_attach(ht_node *node,
+                                   const ht_actor_spec *spec,
+                                   ht_actor **ret_self);
+
+/**
+ * Returns a descriptor for the thread's own event loop, or -1 if self is not
+ * from ht_attach().  It is readable while ht_receive_any(self, 0, ...) would
+ * return something, and after the actor's end.  At times it is readable for an
+ * event that was cancelled since.  Only watch the descriptor; do not read or
+ * close it.
+ */
+HT_API int ht_attach_fd(const ht_actor *self);
+
+/**
+ * Ends the thread's actor, waits for that, and frees `self` and its descriptor.
+ * Call it before ht_node_drain(), which would otherwise wait for the messages
+ * that the thread has not taken.  A thread that ends is detached by itself.
+ * The function does nothing for NULL, or on another thread than the owner.
+ */
+HT_API void ht_detach(ht_actor *self);
 
 #ifdef __cplusplus
 }

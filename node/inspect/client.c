@@ -107,6 +107,7 @@ ht_err ht_inspect_async(ht_actor *self,
                         void *arg,
                         ht_call_id *ret_call)
 {
+    HTI_ENTER(self);
     struct request request = {.args = HT_ARGS_INIT};
     ht_call_id call = {0};
     ht_err err = hti_is_current(self) && on_reply != NULL

@@ -14,7 +14,9 @@
 
 #include "tests/cross/messages.pb-c.h"
 
+#pragma weak ht_attach
 #pragma weak ht_cast_wait
+#pragma weak ht_detach
 #pragma weak ht_inspect_async
 #pragma weak ht_inspect_wait
 #pragma weak ht_kind_add
@@ -29,6 +31,21 @@
 /* `outside` must have its argument run soon by a thread that is no actor. */
 ht_err senders_start(ht_node *node, void (*outside)(void (*work)(void)));
 ht_err receivers_start(ht_node *node);
+
+/* If this is set before the ends start, the sender and the receiver of each
+ * trial are threads that have called ht_attach(). */
+extern bool ends_are_threads;
+/* Works like ht_spawn(), or runs the behavior's callbacks in a new thread that
+ * is attached.  Call end_join() once the actor has ended. */
+struct end_thread {
+    pthread_t id;
+    bool exists;
+};
+ht_err end_spawn(ht_node *node,
+                 const ht_actor_spec *spec,
+                 struct end_thread *thread,
+                 ht_ref *ret_ref);
+void end_join(struct end_thread *thread);
 
 /* The name of an actor or a group of one trial. */
 struct name {

@@ -57,6 +57,10 @@ def start(scene, name, ends, settings=""):
     for role, where in ends.items():
         if where == "subprocess":
             settings += f"[subprocess {role}]\nplugin = {plugin(scene)}\nargs = {role}\n"
+        elif where == "thread of a subprocess":
+            settings += f"[subprocess {role}]\nplugin = {plugin(scene)}\nargs = {role} attached\n"
+        elif where == "thread":
+            own += " attached"
         elif where == "python subprocess":
             program, *words = python(scene)
             settings += f"[subprocess {role}]\nprogram = {program}\nargs = {' '.join(words)} {HERE}/messages_node.py --load {role}\n"
@@ -70,7 +74,8 @@ def start(scene, name, ends, settings=""):
 
 @dataclass(frozen=True)
 class Processes:
-    """Each end runs in a "node", in a "subprocess", in "python", in a "python subprocess" or in "0.3.0"."""
+    """Each end runs in a "node", in a "subprocess", in "python", in a "python subprocess" or in "0.3.0".  Or it
+    is an attached "thread", or a "thread of a subprocess"."""
     sender: str
     receiver: str
     link: str = ""  # "tcp" or "shared memory"; without it both ends are on one node

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* messages_plugin.c - runs the ends of messages.h in a node or a subprocess.
- * Its text has the word "senders", the word "receivers", or both. */
+ * Its text has the word "senders", the word "receivers", or both.  With
+ * the word "attached", those ends are attached threads. */
 #include <hardtack/plugin.h>
 #include <stdlib.h>
 
@@ -60,9 +61,10 @@ static ht_err start(ht_node *node, const char *args)
     static const ht_behavior joiner = {.handle = ignore,
                                        .terminate = join_at_end};
     ht_ref ref;
-    ht_err err =
-        strstr(args, "receivers") != NULL ? receivers_start(node) : HT_OK;
+    ht_err err;
 
+    ends_are_threads = strstr(args, "attached") != NULL;
+    err = strstr(args, "receivers") != NULL ? receivers_start(node) : HT_OK;
     if (err != HT_OK || strstr(args, "senders") == NULL) {
         return err;
     }

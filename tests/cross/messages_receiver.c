@@ -10,6 +10,7 @@ static struct trial {
     ht_node *node;
     struct name sender_name;
     ht_ref sender, receiver, bystander;
+    struct end_thread thread;
     ht_stream stream;
     bool pauses;
     bool loops; /* The receiver takes everything with ht_receive_any(). */
@@ -196,7 +197,7 @@ static ht_err spawn_both(const Messages__Trial *plan)
     if (plan->slow) {
         spec.mailbox_messages_max = 2;
     }
-    err = ht_spawn(trial.node, &spec, &trial.receiver);
+    err = end_spawn(trial.node, &spec, &trial.thread, &trial.receiver);
     spec = (ht_actor_spec){.behavior = &bystander, ROOMY_MAILBOX};
     return err != HT_OK ? err : ht_spawn(trial.node, &spec, &trial.bystander);
 }
@@ -285,6 +286,7 @@ static void receivers_close(Messages__Receivers_Service *service,
         ht_fail(call, HT_EFAILED, "the actors of the trial do not stop");
         return;
     }
+    end_join(&trial.thread);
     LOCKED(&lock, record.n_handled = trial.handled.count);
     record.handled = trial.handled.at;
     done(&record, call);

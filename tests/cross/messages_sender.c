@@ -13,6 +13,7 @@ static struct trial {
     const Messages__Trial *plan;
     struct addresses receiver;
     ht_ref sender, client, bystander;
+    struct end_thread thread;
     uint32_t count;                         /* of signals */
     struct signal signals[SIGNALS_MAX + 1]; /* by number */
     /* (lock) */
@@ -221,7 +222,8 @@ static bool spawn_both(void)
                                 .waits = has_kind(trial.plan, "waiting-cast"),
                                 ROOMY_MAILBOX};
 
-    return is_ok("the sender", ht_spawn(trial.node, &spec, &trial.sender)) &&
+    return is_ok("the sender",
+                 end_spawn(trial.node, &spec, &trial.thread, &trial.sender)) &&
            is_ok("the client",
                  ht_spawn(trial.node, &(ht_actor_spec){.behavior = &client},
                           &trial.client));
@@ -396,6 +398,7 @@ static void run_trial(ProtobufCService *receivers, struct outcome *outcome)
         conduct(receivers, &outcome->message);
         (void)is_ok("the sender's end",
                     ht_stop_wait(trial.node, trial.sender, NULL, PATIENCE_MS));
+        end_join(&trial.thread);
         (void)is_ok("the client's end",
                     ht_stop_wait(trial.node, trial.client, NULL, PATIENCE_MS));
     }

@@ -510,6 +510,20 @@ void test_sequential_code(ht::node &node)
     EXPECT(why, "enough");
 }
 
+void test_mailbox(ht::node &node)
+{
+    ht_ref ref;
+    {
+        ht::mailbox mine(node);
+
+        ref = ht_self(mine);
+        EXPECT(mine.receive(0) || mine.fd() < 0 ? "wrong" : "empty", "empty");
+        ht::check(ht_cast(node, ref, "Note", nullptr, 0));
+        EXPECT(ht_msg_variant(mine.receive()->msg), "Note");
+    }
+    EXPECT(ht_is_alive(node, ref) ? "alive" : "ended", "ended");
+}
+
 } // namespace
 
 int main()
@@ -536,6 +550,7 @@ int main()
     test_entities(node);
     test_kinds(node);
     test_sequential_code(node);
+    test_mailbox(node);
 
     const ht::stub outlives = stub_of("other");
 
