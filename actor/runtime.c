@@ -38,6 +38,7 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     node->host->random(node->host_arg, &node->hash_key, sizeof(node->hash_key));
     atomic_init(&node->number_next, 1);
     node->first_index = 1;
+    hti_rt_adopt(node);
     pthread_mutex_init(&node->listeners_lock, NULL);
     pthread_mutex_init(&node->lock, NULL);
     pthread_mutex_init(&node->threads_lock, NULL);

@@ -62,6 +62,9 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     if (hti_server_is_simulated(server)) {
         return HT_EUNSUPPORTED;
     }
+    if (hti_rt_why_dead(server->node) != NULL) {
+        return hti_start_fail(HT_ECLOSED, "%s", hti_rt_why_dead(server->node));
+    }
     if (server->child != NULL) {
         return HT_OK; /* the parent has the node's cookies and rights */
     }
@@ -90,5 +93,6 @@ ht_err ht_node_reload(ht_node *node)
 
 ht_err ht_node_set_access(ht_node *node, const ht_access *access)
 {
-    return access != NULL ? reload(hti_server_of(node), access) : HT_EINVAL;
+    return access != NULL ? reload(hti_server_of(node), access)
+                          : hti_start_fail(HT_EINVAL, "access is NULL");
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "actor/sched/wait.h"
+#include "base/report/invalid.h"
 #include "cluster/route/flow.h"
 #include "node/net/epmd.h"
 #include "node/net/listener.h"
@@ -46,16 +47,31 @@ static void wait_stop_fd(struct hti_server *server)
     }
 }
 
+/* Checks the caller of a function that only a thread of the program may call.
+ */
+static ht_err check_caller(ht_node *node, const char *function)
+{
+    if (hti_rt_why_dead(node) != NULL) {
+        return HT_ECLOSED;
+    }
+    return hti_invalid(node, function,
+                       ht_current() != NULL ? "a callback cannot call it"
+                                            : NULL);
+}
+
 ht_err ht_node_run(ht_node *node)
 {
     struct hti_server *server = hti_server_of(node);
+    ht_err err = check_caller(node, __func__);
 
-    if (ht_current() != NULL) {
-        return HT_EINVAL;
+    if (err != HT_OK) {
+        return err;
     }
     hti_uplink_ready(node);
     if (server->settings->c.single_threaded) {
+        hti_server_take_over(server, true);
         (void)hti_server_wait(server, is_stopped, server, HT_INFINITE);
+        hti_server_take_over(server, false);
     }
     wait_stop_fd(server);
     atomic_store(&server->stopped, false);
@@ -142,6 +158,7 @@ static bool have_left(void *node)
 ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms)
 {
     if (node == NULL || (ht_current() != NULL && !hti_may_wait(node))) {
+        (void)hti_rt_refuse_wait(node, __func__);
         return HT_EINVAL;
     }
     /* A subprocess would find its parent's entities, which must stay. */
@@ -177,9 +194,10 @@ static bool is_drained(void *arg)
 ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
 {
     struct hti_server *server = hti_server_of(node);
+    ht_err err = check_caller(node, __func__);
 
-    if (ht_current() != NULL) {
-        return HT_EINVAL;
+    if (err != HT_OK || hti_server_is_foreign(server)) {
+        return err != HT_OK ? err : HT_ECLOSED;
     }
     if (timeout_ms == 0) {
         timeout_ms = server->settings->c.drain_ms;
@@ -211,9 +229,13 @@ static bool never(void *arg)
 ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
 {
     struct hti_server *server = hti_server_of(node);
+    ht_err err = server->settings->c.single_threaded
+                     ? check_caller(node, __func__)
+                     : hti_invalid(node, __func__,
+                                   "the node has threads, and runs by itself");
 
-    if (!server->settings->c.single_threaded || ht_current() != NULL) {
-        return HT_EINVAL;
+    if (err != HT_OK) {
+        return err;
     }
     if (hti_server_is_simulated(server)) {
         (void)hti_server_wait(server, never, NULL, timeout_ms != 0 ? 1 : 0);
@@ -222,8 +244,9 @@ ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
     if (server->child != NULL) {
         hti_uplink_ready(node);
     }
-    hti_loop_poll(&server->loops[0], timeout_ms == HT_INFINITE
-                                         ? UINT64_MAX
-                                         : (uint64_t)timeout_ms * 1000000u);
+    hti_server_take_over(server, true);
+    hti_server_poll(server, timeout_ms == HT_INFINITE
+                                ? UINT64_MAX
+                                : (uint64_t)timeout_ms * 1000000u);
     return HT_OK;
 }

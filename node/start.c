@@ -2,7 +2,7 @@
 /* start.c - creates and destroys a node, which is a member of a cluster that
  * runs actors.  ht_node_start() builds the node's parts from its configuration
  * and starts its threads.  ht_node_free() shuts the node down and frees it. */
-#include <assert.h>
+#include <hardtack/layer.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +15,7 @@
 #include "base/os/thread.h"
 #include "node/admin/admin.h"
 #include "node/discovery/lan.h"
+#include "node/host.h"
 #include "node/net/conn.h"
 #include "node/net/dialer.h"
 #include "node/net/epmd.h"
@@ -78,6 +79,8 @@ static ht_err server_new(struct hti_settings *settings,
                  settings->c.log_level);
     pthread_mutex_init(&server->lock, NULL);
     pthread_mutex_init(&server->reload_lock, NULL);
+    pthread_mutex_init(&server->poll_lock, NULL);
+    server->process = getpid();
     hti_cond_init(&server->changed);
     atomic_init(&server->tick_at_ms, UINT64_MAX);
     server->incarnation = next_incarnation();
@@ -515,6 +518,7 @@ static void server_free(struct hti_server *server)
     hti_faults_free(server);
     pthread_mutex_destroy(&server->lock);
     pthread_mutex_destroy(&server->reload_lock);
+    pthread_mutex_destroy(&server->poll_lock);
     pthread_cond_destroy(&server->changed);
     free(server->epmd);
     free(server->listeners);
@@ -531,6 +535,16 @@ static void log_failure(const ht_config *config, ht_err err)
     hti_log_init(&log, config->log, config->log_arg, 0);
     hti_log(&log, HT_LOG_ERROR, "HT-NODE-START", "err=%s text=\"%s\"",
             ht_errname(err), ht_start_error());
+}
+
+/* An array without its count is empty.  That is allowed, but seldom meant. */
+static void check_counts(ht_node *node, const ht_config *config)
+{
+    if (config->peers != NULL && config->peers_count == 0) {
+        ht_log_mistake(node, "ht_config",
+                       "peers is set, but peers_count is 0, so the node "
+                       "connects to none of them");
+    }
 }
 
 /* Adds the signals that the calling thread does not block. */
@@ -573,6 +587,7 @@ ht_err hti_node_start(const ht_config *config,
         return hti_start_fail(HT_EIO, "no source of random numbers");
     }
     (void)hti_start_fail(HT_OK, "%s", "");
+    hti_host_prepare();
     err = hti_child_meet(config, &child);
     config = child != NULL ? &child->config : config;
     if (err == HT_OK) {
@@ -606,6 +621,7 @@ ht_err hti_node_start(const ht_config *config,
         server_free(server);
         return err;
     }
+    check_counts(server->node, config);
     hti_log(&server->log, HT_LOG_INFO, "HT-NODE-START",
             "node=%s incarnation=%llu version=%s", settings->full_name,
             (unsigned long long)server->incarnation, ht_version());
@@ -664,8 +680,16 @@ ht_err hti_node_start_simulated(const ht_config *config,
 
 void ht_node_free(ht_node *node)
 {
-    if (node != NULL) {
-        assert(ht_current() == NULL);
-        server_free(hti_server_of(node));
+    struct hti_server *server = node != NULL ? hti_server_of(node) : NULL;
+
+    if (server == NULL || hti_server_is_foreign(server)) {
+        return;
     }
+    /* A callback that calls exit() gets here through an exit handler. */
+    if (ht_current() != NULL) {
+        ht_log_mistake(node, __func__, "a callback cannot free a node");
+        return;
+    }
+    hti_server_take_over(server, false);
+    server_free(server);
 }

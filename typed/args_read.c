@@ -6,7 +6,9 @@
  * The functions accept two encodings, and detect which one they are given.  One
  * is the binary encoding that args.c writes and describes.  The other is Erlang
  * terms, which Erlang and Elixir nodes send. */
+#include "actor/runtime.h"
 #include "base/data/bytes.h"
+#include "base/report/invalid.h"
 #include "base/text/term_mark.h"
 #include "base/text/utf8.h"
 #include "typed/args_message.h"
@@ -71,14 +73,20 @@ static bool take(ht_reader *r, size_t min, ht_bytes *ret)
     if (r->err != HT_OK) {
         return false;
     }
-    if (left < head) {
+    if (!r->bare && left >= head) {
+        len = hti_get_be(r->data + r->at, HTI_ARG_LEN_BYTES);
+    }
+    if (left < head || len > left - head) {
+        if (r->at == 0 && left > 0) {
+            ht_log_mistake(hti_rt_node_of_thread(), "ht_reader",
+                           "the message has plain bytes, and no argument "
+                           "block; read it with ht_msg_args(), or let its "
+                           "sender build it with ht_args or a service's stub");
+        }
         refuse(r, HT_EARGS);
         return false;
     }
-    if (!r->bare) {
-        len = hti_get_be(r->data + r->at, HTI_ARG_LEN_BYTES);
-    }
-    if (len > left - head || len < min) {
+    if (len < min) {
         refuse(r, HT_EARGS);
         return false;
     }
@@ -348,11 +356,6 @@ ht_i128 ht_vec_i128(const ht_vec *v, size_t i)
 
 /* ---- messages, and the end ---------------------------------------------- */
 
-static ht_node *current_node(void)
-{
-    return ht_current() != NULL ? ht_actor_node(ht_current()) : NULL;
-}
-
 struct ProtobufCMessage *
 ht_read_message(ht_reader *r, const struct ProtobufCMessageDescriptor *desc)
 {
@@ -361,7 +364,7 @@ ht_read_message(ht_reader *r, const struct ProtobufCMessageDescriptor *desc)
     ht_err err;
 
     IF_TERM(r, ProtobufCMessage *, desc->name,
-            hti_term_read_message(&terms, current_node(), desc));
+            hti_term_read_message(&terms, hti_rt_node_of_thread(), desc));
     if (!take(r, 0, &value)) {
         return NULL;
     }

@@ -233,6 +233,9 @@ ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call)
     if (err == HT_EARGS && hti_is_term(ht_msg_args(msg))) {
         log_misfit(self, method, msg);
     } else if (err == HT_EARGS) {
+        ht_reader block = ht_reader_args(msg);
+
+        (void)ht_read_bytes(&block); /* It logs plain bytes as a mistake. */
         explain_nul(self, method, msg, call);
     }
     if (err != HT_OK) {

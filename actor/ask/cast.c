@@ -19,8 +19,10 @@
 #include "actor/lifecycle/slot.h"
 #include "actor/mailbox/pause.h"
 #include "actor/registry/directory.h"
+#include "actor/registry/groups.h"
 #include "actor/sched/wait.h"
 #include "actor/trace/trace.h"
+#include "base/access/target.h"
 #include "base/data/bytes.h"
 #include "base/os/error_message.h"
 #include "base/text/utf8.h"
@@ -353,16 +355,53 @@ static bool add_members(const char *scope,
     return false;
 }
 
-/* Lists the targets as refs.  The pid 0 stands for to->name on another node. */
-static void list_all(ht_node *node, const ht_dest *to, struct hti_bytes *refs)
+static void list_group(ht_node *node,
+                       const char *scope,
+                       const char *group,
+                       struct hti_bytes *refs)
 {
-    struct hti_group_range range = {.scope = to->scope, .name = to->group};
+    const struct hti_group_range range = {
+        .scope = scope != NULL ? scope : HT_SCOPE_DEFAULT, .name = group};
 
+    hti_rt_groups(node, &range, add_members, refs);
+}
+
+/* Lists what a text such as group:NAME or NODE:NAME stands for.  Returns false
+ * if the text is a plain name, as it is if a known actor has that name. */
+static bool
+list_address(ht_node *node, const char *text, struct hti_bytes *refs)
+{
+    ht_target target;
+    ht_ref ref;
+
+    if (strchr(text, ':') == NULL || !ht_ref_is_none(ht_whereis(node, text)) ||
+        !ht_ref_is_none(hti_dir_find_remote(node->directory, NULL, text)) ||
+        ht_target_resolve(node, &target, text) != NULL ||
+        (target.kind == HT_TARGET_NAME && hti_target_global(text) == NULL)) {
+        return false;
+    }
+    if (target.kind == HT_TARGET_GROUP) {
+        list_group(node, NULL, target.name, refs);
+    } else if (!ht_ref_is_none(ref = ht_target_find(node, &target))) {
+        hti_bytes_put(refs, &ref, sizeof(ref));
+    }
+    return true;
+}
+
+/* Lists the targets as refs.  If it sets view->to_name, the pid 0 stands for
+ * that name on another node. */
+static void list_all(ht_node *node,
+                     const ht_dest *to,
+                     struct hti_view *view,
+                     struct hti_bytes *refs)
+{
     if (to->name != NULL) {
-        list_nodes(node, to->name, refs);
+        if (!list_address(node, to->name, refs)) {
+            list_nodes(node, to->name, refs);
+            view->to_name = hti_bytes_of(to->name);
+        }
     } else if (to->group != NULL) {
-        range.scope = range.scope != NULL ? range.scope : HT_SCOPE_DEFAULT;
-        hti_rt_groups(node, &range, add_members, refs);
+        list_group(node, to->scope, to->group, refs);
     } else if (to->refs == NULL) {
         hti_bytes_put(refs, &to->ref, sizeof(ht_ref));
     } else if (to->refs_count > 0) {
@@ -390,12 +429,9 @@ static ht_err cast_to_all(ht_node *node,
     size_t count, refused = 0;
     ht_ref *refs;
 
-    list_all(node, to, &list);
+    list_all(node, to, view, &list);
     refs = (void *)list.data;
     count = list.failed ? 0 : list.len / sizeof(*refs);
-    if (to->name != NULL) {
-        view->to_name = hti_bytes_of(to->name);
-    }
     for (size_t i = 0; i < count; i++) {
         ht_err err;
 

@@ -155,7 +155,8 @@ static const char *why_invalid(const ht_dest *d)
 
 ht_err hti_dest_check(ht_node *node, const ht_dest *d)
 {
-    return hti_invalid(node, "ht_dest", why_invalid(d));
+    return hti_is_dead(node) ? HT_ECLOSED
+                             : hti_invalid(node, "ht_dest", why_invalid(d));
 }
 
 /* ---- copies ------------------------------------------------------------- */

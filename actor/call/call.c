@@ -204,6 +204,9 @@ ht_err ht_call_name_async(ht_actor *self,
     ht_err err = hti_view_of_name(self != NULL ? self->node : NULL, node_name,
                                   name, variant, args, args_len, &view);
 
+    if (err != HT_OK && self != NULL && node_name != NULL) {
+        (void)hti_explain_absence(self->node, err, node_name, name);
+    }
     return err == HT_OK ? hti_call_async(self, &view, timeout_ms, NULL,
                                          on_reply, arg, ret_call)
                         : err;
@@ -291,11 +294,8 @@ ht_err hti_call_wait(ht_node *node,
         .err = hti_wait_init(&wait, node,
                              how != NULL && how->whom != NULL ? how->whom : ""),
         .reason = ""};
-    if (ret_reply->err == HT_EINVAL && hti_thread.actor != NULL) {
-        ret_reply->reason =
-            "this callback may not wait: see ht_actor_spec.waits";
-    }
     if (ret_reply->err != HT_OK) {
+        ret_reply->reason = hti_wait_why(node, ret_reply->err);
         return ret_reply->err;
     }
     wait.call = view;
@@ -336,6 +336,11 @@ ht_err ht_call_name_wait(ht_node *node,
     struct hti_view view;
     ht_err err =
         hti_view_of_name(node, node_name, name, variant, args, args_len, &view);
+    ht_err result =
+        hti_call_wait(node, err, &view, timeout_ms, NULL, ret_reply);
 
-    return hti_call_wait(node, err, &view, timeout_ms, NULL, ret_reply);
+    if (result == err && (err == HT_ENOPROC || err == HT_ENOCONN)) {
+        ret_reply->reason = hti_explain_absence(node, err, node_name, name);
+    }
+    return result;
 }

@@ -428,7 +428,9 @@ ht_err hti_spawn_flagged(ht_node *node,
     if (node == NULL || hti_spec_check(node, spec) != HT_OK) {
         return HT_EINVAL;
     }
-    err = actor_new(node, spec, flags | flags_of(spec), NULL, &a);
+    err = hti_is_dead(node)
+              ? HT_ECLOSED
+              : actor_new(node, spec, flags | flags_of(spec), NULL, &a);
     if (err != HT_OK) {
         return err;
     }

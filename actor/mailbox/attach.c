@@ -29,6 +29,7 @@
 struct hti_attachment {
     struct ht_actor handle;
     int fd;
+    unsigned epoch; /* the node's: see hti_rt_begin_epoch() */
     long thread_id;
     uint32_t sender;
 
@@ -153,7 +154,7 @@ static struct hti_attachment **place_of(const ht_actor *handle)
 
 static bool is_alive(const struct hti_attachment *at)
 {
-    return at->actor != NULL;
+    return at->epoch == hti_epoch && at->actor != NULL;
 }
 
 /* Returns the slot, or NULL if the actor has ended. */
@@ -248,6 +249,16 @@ ht_ref hti_attached_ref(const ht_node *node)
     return at != NULL ? ht_self(&at->handle) : (ht_ref){0};
 }
 
+ht_node *hti_rt_node_of_thread(void)
+{
+    const struct hti_attachment *at = hti_attachments;
+
+    if (hti_thread.actor != NULL) {
+        return hti_thread.actor->node;
+    }
+    return at != NULL && is_alive(at) ? at->handle.node : NULL;
+}
+
 ht_actor *hti_handle_of(ht_actor *a)
 {
     struct hti_attachment *at = hti_inbox_of(a)->attachment;
@@ -311,6 +322,9 @@ static void detach(struct hti_attachment *at, const char *why)
 {
     bool is_last;
 
+    if (at->epoch != hti_epoch) {
+        return;
+    }
     pthread_mutex_lock(&at->lock);
     if (at->actor != NULL) {
         (void)hti_actor_control(at->handle.node, at->handle.self_pid,
@@ -355,6 +369,7 @@ static ht_err attachment_new(ht_node *node, struct hti_attachment **ret)
         return HT_ENOMEM;
     }
     *at = (struct hti_attachment){.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
+                                  .epoch = node->epoch,
                                   .thread_id = syscall(SYS_gettid),
                                   .sender = hti_rt_sender(node, 0)};
     if (at->fd < 0) {

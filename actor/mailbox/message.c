@@ -9,6 +9,7 @@
 #include "actor/mailbox/put.h"
 #include "actor/trace/trace.h"
 #include "base/data/mem_cache.h"
+#include "base/report/invalid.h"
 #include "base/text/term_mark.h"
 #include "base/text/user_mark.h"
 #include "base/text/utf8.h"
@@ -277,7 +278,7 @@ ht_err ht_cast(ht_node *node,
                const void *args,
                size_t args_len)
 {
-    if (node == NULL || !hti_is_local(node, to) ||
+    if (node == NULL || !hti_is_local(node, to) || hti_may_be_dead(node) ||
         hti_trace_current() != NULL || hti_thread.user.len != 0 ||
         variant == NULL || args_len > HTI_SMALL_MAX) {
         return cast_by_view(node, to, variant, args, args_len);
@@ -434,6 +435,20 @@ void hti_msg_drop(ht_actor *a, ht_msg *msg)
     hti_msg_bounce(a->node, msg, HT_EOVERLOAD);
 }
 
+/* The sender of a cast gets no error, so only the log can tell of it. */
+static HTI_RARE void log_unknown_method(ht_actor *a, const ht_msg *msg)
+{
+    char method[64], why[160];
+
+    hti_utf8_copy_printable(method, sizeof(method), msg->variant,
+                            strlen(msg->variant));
+    (void)hti_utf8_format(why, sizeof(why),
+                          "the service of actor %llu has no method %s that "
+                          "takes a cast",
+                          (unsigned long long)a->self_pid, method);
+    ht_log_mistake(a->node, "cast", why);
+}
+
 ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
 {
     if (err == HT_OK) {
@@ -444,6 +459,9 @@ ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
         (void)ht_reply_error(a, call, err, "");
     } else {
         hti_count_dropped(a);
+        if (err == HT_ENOVARIANT && a->behavior->service != NULL) {
+            log_unknown_method(a, msg);
+        }
         hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
                 "pid=%llu variant=\"%s\" err=%s",
                 (unsigned long long)a->self_pid, msg->variant, ht_errname(err));

@@ -8,6 +8,8 @@
 #include "actor/registry/directory.h"
 #include "actor/registry/notes.h"
 #include "actor/trace/trace.h"
+#include "base/data/bytes.h"
+#include "base/report/invalid.h"
 
 static ht_err cast_remote(ht_node *node, struct hti_view *view)
 {
@@ -30,6 +32,9 @@ static ht_err cast_remote(ht_node *node, struct hti_view *view)
 
 ht_err hti_cast_view(ht_node *node, struct hti_view *view)
 {
+    if (hti_is_dead(node)) {
+        return HT_ECLOSED;
+    }
     return view->node == node->local_handle ? hti_cast_local(node, view)
                                             : cast_remote(node, view);
 }
@@ -102,6 +107,9 @@ ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
     if (node == NULL || msg == NULL || *msg == NULL) {
         return HT_EINVAL;
     }
+    if (hti_is_dead(node)) {
+        return HT_ECLOSED;
+    }
     m = *msg;
     if (hti_is_local(node, to)) {
         m->from = hti_sender(node);
@@ -141,8 +149,8 @@ ht_err hti_view_of_name(ht_node *node,
     if (node == NULL || name == NULL || name[0] == '\0') {
         return HT_EINVAL;
     }
-    if (err != HT_OK) {
-        return err;
+    if (err != HT_OK || hti_is_dead(node)) {
+        return err != HT_OK ? err : HT_ECLOSED;
     }
     ret_view->to_name = (ht_bytes){name, strlen(name)};
     if (node_name == NULL || strcmp(node_name, node->name) == 0) {
@@ -155,7 +163,55 @@ ht_err hti_view_of_name(ht_node *node,
     if (node->remote != NULL) {
         ret_view->node = node->remote->find_node(node->remote_arg, node_name);
     }
+    if (ret_view->node == 0 && strchr(node_name, '@') == NULL) {
+        ht_log_mistake(node, "ht_dest", HTI_NODE_LACKS_HOST);
+    }
     return ret_view->node != 0 ? HT_OK : HT_ENOCONN;
+}
+
+static void note_member(const char *name, void *found)
+{
+    (void)name;
+    *(bool *)found = true;
+}
+
+/* Hardtack's own actors expect to be alone at first, and so do entities. */
+static bool is_alone(ht_node *node, const char *name)
+{
+    const ht_actor *self = hti_caller(node);
+    bool found = false;
+
+    if (node->remote == NULL || node->remote->each_node == NULL ||
+        node->subprocess != NULL || name == NULL || strchr(name, '/') != NULL ||
+        hti_begins(name, HTI_SYSTEM_PREFIX) ||
+        (self != NULL && (self->flags & HTI_ACTOR_SYSTEM) != 0)) {
+        return false;
+    }
+    node->remote->each_node(node->remote_arg, note_member, &found);
+    return !found;
+}
+
+const char *hti_explain_absence(ht_node *node,
+                                ht_err err,
+                                const char *node_name,
+                                const char *name)
+{
+    static const char alone[] =
+        "no other node is connected; ht_connect() and ht_config.peers do not "
+        "wait for the link, but ht_connect_wait() does";
+
+    if (err == HT_ENOCONN && node_name != NULL &&
+        strchr(node_name, '@') == NULL) {
+        return HTI_NODE_LACKS_HOST;
+    }
+    if ((err != HT_ENOPROC && err != HT_ENOCONN) || !is_alone(node, name)) {
+        return "";
+    }
+    if (!atomic_exchange(&node->has_told_alone, true)) {
+        hti_log(&node->log, HT_LOG_WARN, "HT-NODE-ALONE",
+                "to=\"%s\" text=\"%s\"", name, alone);
+    }
+    return alone;
 }
 
 ht_err ht_cast_name(ht_node *node,

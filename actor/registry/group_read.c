@@ -87,7 +87,7 @@ size_t hti_group_cast(ht_node *node,
     size_t count = 0;
     ht_ref *refs;
 
-    if (hti_dir_key_make(&key, scope, group) != HT_OK) {
+    if (hti_dir_key_make(&key, scope, group) != HT_OK || hti_is_dead(node)) {
         return 0;
     }
     pthread_mutex_lock(&dir->lock);

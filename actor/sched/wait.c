@@ -7,6 +7,7 @@
  * runs none of the actor's other callbacks. */
 #include "actor/sched/wait.h"
 
+#include <hardtack/layer.h>
 #include <stdio.h>
 
 #include "actor/call/call.h"
@@ -197,11 +198,37 @@ bool ht_may_wait(const ht_node *node)
     return hti_may_wait(node);
 }
 
-ht_err hti_wait_check(const ht_node *node)
+const char *hti_wait_why(ht_node *node, ht_err err)
+{
+    if (err == HT_ECLOSED) {
+        return hti_rt_why_dead(node);
+    }
+    if (err != HT_EINVAL || node == NULL) {
+        return "";
+    }
+    return hti_thread.actor != NULL || !node->single_threaded
+               ? "this callback may not wait: see ht_actor_spec.waits"
+               : "a single-threaded node would stand still during the wait; "
+                 "use the asynchronous function, or set threads to 1 instead";
+}
+
+HTI_RARE const char *hti_rt_refuse_wait(ht_node *node, const char *function)
+{
+    const char *why = hti_wait_why(node, HT_EINVAL);
+
+    ht_log_mistake(node, function, why);
+    return why;
+}
+
+ht_err hti_wait_check(ht_node *node)
 {
     const ht_actor *a = hti_thread.actor;
 
+    if (node != NULL && hti_is_dead(node)) {
+        return HT_ECLOSED;
+    }
     if (!hti_may_wait(node)) {
+        (void)hti_rt_refuse_wait(node, "wait");
         return HT_EINVAL;
     }
     if (a != NULL && is_cancelled(a, HTI_WAIT_ANSWER)) {

@@ -59,13 +59,15 @@ struct hti_wait {
  * and was spawned with ht_actor_spec.waits. */
 bool hti_may_wait(const ht_node *node);
 
-/* Fails as hti_wait_init() does with HT_EINVAL and HT_ECANCELLED.  It is for a
+/* Fails as hti_wait_init() does with all but HT_EOVERLOAD.  It is for a
  * function that waits only at times, so that a loop around it ends with its
  * actor, and a mistake does not show only under load. */
-HT_MUSTUSE ht_err hti_wait_check(const ht_node *node);
-/* Prepares a wait.  Fails with HT_EINVAL if the caller may not wait,
- * HT_EOVERLOAD if its callback has got no stack, and HT_ECANCELLED if its actor
- * must end now. */
+HT_MUSTUSE ht_err hti_wait_check(ht_node *node);
+/* Returns a static text that explains an error of hti_wait_init(), or "". */
+const char *hti_wait_why(ht_node *node, ht_err err);
+/* Prepares a wait.  Fails with HT_EINVAL if the caller may not wait, which it
+ * logs, HT_ECLOSED if the node is dead, HT_EOVERLOAD if its callback has got no
+ * stack, and HT_ECANCELLED if its actor must end now. */
 HT_MUSTUSE ht_err hti_wait_init(struct hti_wait *wait,
                                 ht_node *node,
                                 const char *what);

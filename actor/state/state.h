@@ -469,8 +469,10 @@ struct ht_node {
      * cache line that changes whenever a scheduler becomes idle. */
     char gap[128];
 
-    _Atomic bool stopping; /* only reapers may start */
-    _Atomic bool refusing; /* no new actors */
+    _Atomic unsigned epoch; /* in which it has started, or was adopted */
+    _Atomic bool has_told_dead, has_told_alone; /* Each is logged once. */
+    _Atomic bool stopping;                      /* only reapers may start */
+    _Atomic bool refusing;                      /* no new actors */
     /* By ht_now_ms(): when the time for the node's drain is over, or 0. */
     _Atomic uint64_t drains_until_ms;
     /* The latest result of has_untried() in bit 0, and above that the time
@@ -540,6 +542,24 @@ struct ht_node {
 static inline bool hti_is_local(const ht_node *node, ht_ref ref)
 {
     return ref.node == node->local_handle;
+}
+
+/* Counts the calls of hti_rt_begin_epoch(). */
+extern __attribute__((visibility("hidden"))) _Atomic unsigned hti_epoch;
+
+/* Returns whether the node may be dead.  It is a quick test for the path of a
+ * message, which hti_is_dead() then confirms. */
+static inline bool hti_may_be_dead(const ht_node *node)
+{
+    return HTI_SELDOM(
+        atomic_load_explicit(&node->epoch, memory_order_relaxed) !=
+        atomic_load_explicit(&hti_epoch, memory_order_relaxed));
+}
+
+/* See hti_rt_why_dead().  A public function then fails with HT_ECLOSED. */
+static inline bool hti_is_dead(ht_node *node)
+{
+    return hti_may_be_dead(node) && hti_rt_why_dead(node) != NULL;
 }
 
 /* Returns the hooks of a node that has had a subprocess, or NULL. */

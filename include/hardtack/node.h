@@ -421,10 +421,10 @@ HT_API HT_MUSTUSE ht_err ht_node_start(const ht_config *config,
                                        ht_node **ret_node);
 /**
  * Returns a message that explains why this thread's last call of
- * ht_node_start(), ht_node_reload(), ht_connect_wait() or a function of
- * program.h failed.  The message is "" if the call succeeded or there is
- * nothing to add to ht_strerror().  It is valid until this thread calls one of
- * those functions again.
+ * ht_node_start(), ht_node_reload(), ht_connect(), ht_connect_wait() or a
+ * function of program.h failed.  The message is "" if the call succeeded or
+ * there is nothing to add to ht_strerror().  It is valid until this thread
+ * calls one of those functions again.
  */
 HT_API const char *ht_start_error(void);
 /**
@@ -442,8 +442,8 @@ HT_API void ht_node_stop(ht_node *node);
  * or sent.  Call ht_node_free() afterwards.
  *
  * Blocks for at most timeout_ms; 0 selects ht_config.drain_ms.  Returns
- * HT_ETIMEDOUT if messages were still left, and HT_EINVAL in the callback of an
- * actor without ht_actor_spec.waits.
+ * HT_ETIMEDOUT if messages were still left, and HT_EINVAL in an actor's
+ * callback.
  */
 HT_API ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms);
 /**
@@ -459,8 +459,11 @@ HT_API uint32_t ht_node_time_left(const ht_node *node);
  *
  * The function blocks until running callbacks and jobs of ht_block() have
  * returned, however long that takes.  Use ht_run() if the process must exit
- * even when a handler hangs.  Do not call this function from an actor's
- * callback, and do not use the node in any thread afterwards.
+ * even when a handler hangs.  Do not use the node in any thread afterwards.
+ *
+ * The function does nothing in an actor's callback, and for a node that a child
+ * of fork() has inherited.  Such a child frees only a single-threaded node that
+ * it has polled, or whose first process has ended.
  */
 HT_API void ht_node_free(ht_node *node);
 /**
@@ -468,8 +471,8 @@ HT_API void ht_node_free(ht_node *node);
  * that a child of fork() has inherited from all nodes of its parent.  Call it
  * in the child, unless that calls exec() soon.  Otherwise peers notice the
  * parent's death late, and a new node finds the port and the directory taken.
- * The parent is not affected.  The child must neither use nor free the
- * inherited nodes.
+ * The parent is not affected.  The child must not use the inherited nodes
+ * afterwards, and need not free them.
  */
 HT_API void ht_node_forked(void);
 
@@ -483,9 +486,13 @@ HT_API int ht_node_fd(ht_node *node);
  * Does the pending work of a single-threaded node, and runs its actors'
  * callbacks in the calling thread.  It begins no further callback after about
  * half a millisecond; if work is left, ht_node_fd() stays readable.  If no work
- * is pending, it waits for at most timeout_ms.  Only one thread at a time may
- * call it.  Returns HT_EINVAL if the node is not single-threaded, or inside an
- * actor's callback.
+ * is pending, it waits for at most timeout_ms.  Returns HT_EINVAL if the node
+ * is not single-threaded, or inside an actor's callback.
+ *
+ * The thread that has last called it drives the node, and another thread takes
+ * the node over by calling it in turn.  ht_connect_wait() and ht_node_drain()
+ * run the node themselves, unless another thread drives it and has not ended.
+ * Then they only wait.
  */
 HT_API ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms);
 

@@ -162,6 +162,10 @@ ht_err hti_address_parse(const char *text,
     if (strcmp(text, "store:") == 0) {
         return parse_source(HTI_SOURCE_STORE, "", ret_address, ret_why);
     }
+    if (strstr(text, "://") != NULL) {
+        *ret_why = "an address has no scheme such as tcp://; write host:port";
+        return HT_EINVAL;
+    }
     *ret_why = "expected host:port, [v6]:port, unix:/path, srv:name, "
                "file:/path, lan: or store:";
     if (colon == NULL || colon == text) {

@@ -618,7 +618,7 @@ ht_err ht_config_load(const char *path,
         return err;
     }
     *ret_file = file;
-    return HT_OK;
+    return hti_start_fail(HT_OK, "%s", "");
 }
 
 ht_err ht_config_set(ht_config_file *file,
@@ -630,6 +630,7 @@ ht_err ht_config_set(ht_config_file *file,
     struct set *set = hti_arena_alloc(file->memory, sizeof(*set));
     char *head;
 
+    (void)hti_start_fail(HT_OK, "%s", "");
     if (set == NULL ||
         !(set->section = hti_arena_text(file->memory, section)) ||
         !(set->name = hti_arena_text(file->memory, name)) ||
@@ -811,7 +812,6 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
     config->more = more;
     config->listeners = listeners;
     config->listeners_count = 0;
-    config->peers = peers;
     config->peers_count = 0;
     while ((listen = ht_config_next(file, "listen", listen)) != NULL) {
         listeners[config->listeners_count++] = listen->set;
@@ -819,8 +819,9 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
     while ((peer = ht_config_next(file, "peer", peer)) != NULL) {
         peers[config->peers_count++] = peer->set;
     }
+    config->peers = config->peers_count > 0 ? peers : NULL;
     *ret_config = config;
-    return HT_OK;
+    return hti_start_fail(HT_OK, "%s", "");
 }
 
 /* ---- what differs ------------------------------------------------------- */

@@ -13,6 +13,7 @@
 #include "base/os/clock.h"
 #include "base/text/utf8.h"
 #include "node/http/libcurl.h"
+#include "node/os/openssl_exit.h"
 
 /* The limit of all lines of a response's head together. */
 #define HEAD_BYTES_MAX     65536
@@ -75,6 +76,7 @@ static CURLcode await_end(struct hti_http_client *c, uint64_t deadline_ms)
                                    .events = CURL_WAIT_POLLIN};
         unsigned watched = c->end_ms == UINT64_MAX;
         const CURLMsg *end;
+        CURLMcode polled;
         int count;
 
         if (hti_curl.multi_perform(c->multi, &count) != CURLM_OK) {
@@ -83,8 +85,11 @@ static CURLcode await_end(struct hti_http_client *c, uint64_t deadline_ms)
         if ((end = hti_curl.multi_info_read(c->multi, &count)) != NULL) {
             return end->data.result;
         }
-        if (hti_curl.multi_poll(c->multi, &stop, watched,
-                                ms_left(c, deadline_ms), NULL) != CURLM_OK) {
+        hti_openssl_leave();
+        polled = hti_curl.multi_poll(c->multi, &stop, watched,
+                                     ms_left(c, deadline_ms), NULL);
+        hti_openssl_enter();
+        if (polled != CURLM_OK) {
             return CURLE_OUT_OF_MEMORY;
         }
     }
@@ -330,11 +335,13 @@ const char *hti_http_send(struct hti_http_client *c,
     CURLcode code;
 
     hti_http_response_fini(response);
+    hti_openssl_enter();
     if (c->was_refused && c->certificate.path != NULL) {
         renew_certificate(c);
     }
     c->detail[0] = '\0';
     code = perform(c, request, &receipt);
+    hti_openssl_leave();
     c->was_refused = response->status == 0 || response->status / 100 == 4;
     if (code != CURLE_OK) {
         return failure(&receipt, code, request->url->host);
@@ -485,6 +492,7 @@ ht_err hti_http_client_new(const struct hti_http_options *options,
     struct hti_http_client *c;
     ht_err err;
 
+    hti_openssl_watch_exit();
     (void)hti_utf8_format(
         why, why_len, "%s",
         unavailable != NULL ? unavailable : "memory or descriptors are short");

@@ -17,6 +17,7 @@
 #include "actor/sched/slice.h"
 #include "base/os/clock.h"
 #include "node/loop/threads.h"
+#include "node/os/openssl_exit.h"
 
 #define STATE_RUNNING  0u
 #define STATE_NOTIFIED 1u
@@ -48,6 +49,15 @@ bool hti_loop_sleeps(const struct hti_loop *loop)
 
 /* ---- descriptors -------------------------------------------------------- */
 
+/* The thread of a single-threaded node is the program's, and is never put to
+ * sleep for the exit. */
+static void may_use_openssl(const struct hti_loop *loop)
+{
+    if (loop->outer_fd < 0) {
+        hti_openssl_enter();
+    }
+}
+
 static void io_event(evutil_socket_t fd, short what, void *arg)
 {
     struct hti_io *io = arg;
@@ -62,6 +72,7 @@ static void io_event(evutil_socket_t fd, short what, void *arg)
     }
     if (io->loop->slept) {
         io->loop->slept = false;
+        may_use_openssl(io->loop);
         io->loop->now_ms = hti_clock_ns() / 1000000u;
     }
     io->loop->activity++;
@@ -493,8 +504,10 @@ static void loop_sleep(struct hti_loop *loop, uint64_t deadline_ns)
     }
     timer_arm(loop, deadline_ns);
     loop->slept = true;
+    hti_openssl_leave();
     event_base_loop(loop->base, EVLOOP_ONCE);
     loop->slept = false;
+    may_use_openssl(loop);
 }
 
 static void try_hot(struct hti_loop *loop)
@@ -630,11 +643,13 @@ bool hti_loop_serve(struct hti_loop *loop)
     hti_sched_enter(loop->node, loop->index);
     /* The links come first.  If each thread began with the next slow actor and
      * lost the loop to it, nobody would read or write them. */
+    hti_openssl_enter();
     serve_links(loop);
     while (outcome != LOST &&
            !atomic_load_explicit(&loop->exit, memory_order_acquire)) {
         uint64_t deadline_ns;
 
+        hti_openssl_enter();
         if (atomic_load_explicit(&loop->threads->is_full,
                                  memory_order_relaxed)) {
             serve_links(loop);
@@ -651,6 +666,7 @@ bool hti_loop_serve(struct hti_loop *loop)
             loop_pause(loop, steal_ns < deadline_ns ? steal_ns : deadline_ns);
         }
     }
+    hti_openssl_leave();
     hti_sched_leave(loop->node);
     current_loop = NULL;
     return outcome == LOST;

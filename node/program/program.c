@@ -530,7 +530,8 @@ ht_err ht_program_start(ht_config_file *file, ht_program **ret_program)
 
 void ht_program_stop(ht_program *program)
 {
-    if (program != NULL) {
+    if (program != NULL &&
+        !hti_server_is_foreign(hti_server_of(program->node))) {
         hti_program_log(program, HT_LOG_INFO, "HT-NODE-STOPPING", "signal=%s",
                         "none");
         drain_and_end(program);

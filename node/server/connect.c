@@ -61,7 +61,7 @@ static ht_err make_target(struct hti_server *server,
 {
     const struct hti_settings *s = server->settings;
     struct hti_address parsed;
-    const char *why = "";
+    const char *why = "the address is NULL";
     ht_err err;
 
     if (address == NULL || hti_address_parse(address, &parsed, &why) != HT_OK) {
@@ -94,6 +94,15 @@ static ht_err make_target(struct hti_server *server,
                         : err;
 }
 
+/* Also clears the text of an earlier failure. */
+static ht_err begin(ht_node *node)
+{
+    const char *why = hti_rt_why_dead(node);
+
+    return hti_start_fail(why != NULL ? HT_ECLOSED : HT_OK, "%s",
+                          why != NULL ? why : "");
+}
+
 ht_err
 ht_connect(ht_node *node, const char *address, const ht_connect_opts *opts)
 {
@@ -102,8 +111,9 @@ ht_connect(ht_node *node, const char *address, const ht_connect_opts *opts)
     struct hti_target target;
     ht_err err;
 
-    if (server->child != NULL) {
-        return HT_OK; /* the parent has the node's links */
+    err = begin(node);
+    if (err != HT_OK || server->child != NULL) {
+        return err; /* the parent has the node's links */
     }
     opts = opts == NULL ? &none : opts;
     err = make_target(server, address, opts, &target);
@@ -126,11 +136,12 @@ ht_connect_wait(ht_node *node, const char *address, const ht_connect_opts *opts)
     if (ht_current() != NULL && !hti_may_wait(node)) {
         /* Waiting here would block the scheduler that must deliver the
          * result. */
-        return HT_EINVAL;
+        return hti_start_fail(HT_EINVAL, "%s",
+                              hti_rt_refuse_wait(node, __func__));
     }
-    (void)hti_start_fail(HT_OK, "%s", "");
-    if (server->child != NULL) {
-        return HT_OK;
+    err = begin(node);
+    if (err != HT_OK || server->child != NULL) {
+        return err;
     }
     opts = opts == NULL ? &none : opts;
     err = make_target(server, address, opts, &target);

@@ -120,10 +120,14 @@ struct hti_server {
     _Atomic uint64_t linger_until_ns;
     _Atomic bool stopped_listening; /* the listeners are closed */
     _Atomic bool closing;           /* no new connections or dials */
-    _Atomic unsigned waiters;       /* threads that wait for changed */
-    _Atomic bool stopped;           /* ht_node_stop() was called */
-    bool unready_in_minority;       /* set before the first fault is asked */
-    _Atomic uint64_t watched_ms;    /* when somebody last asked for faults */
+    /* Who runs a single-threaded node: see wait.c. */
+    pthread_mutex_t poll_lock;
+    _Atomic pid_t process;         /* that has started or last polled it */
+    _Atomic long driver;           /* the id of the thread; 0: there is none */
+    _Atomic unsigned waiters;      /* threads that wait for changed */
+    _Atomic bool stopped;          /* ht_node_stop() was called */
+    bool unready_in_minority;      /* set before the first fault is asked */
+    _Atomic uint64_t watched_ms;   /* when somebody last asked for faults */
     _Atomic uint64_t hand_over_ms; /* the end of ht_node_time_left(); 0: none */
     _Atomic uint64_t end_ms; /* when the process must have ended; 0: never */
     /* The time by which all messages will have arrived that peers sent before
@@ -178,6 +182,14 @@ ht_err hti_server_wait(struct hti_server *server,
                        bool (*is)(void *arg),
                        void *arg,
                        uint32_t timeout_ms);
+/* Makes this thread the one that runs a single-threaded node.  If it drives the
+ * node, other threads no longer poll when they wait. */
+void hti_server_take_over(struct hti_server *server, bool drives);
+/* Runs a single-threaded node once, as hti_loop_poll() does. */
+void hti_server_poll(struct hti_server *server, uint64_t wait_ns);
+/* Returns whether this process must leave the node alone, because the node is
+ * dead (actor/runtime.h), or still runs in the parent of a fork(). */
+bool hti_server_is_foreign(struct hti_server *server);
 
 /* Works as ht_node_fault(), but considers only the faults that parts have
  * reported, and does not count as a readiness check by a load balancer. */

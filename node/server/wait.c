@@ -3,7 +3,17 @@
  * depends on the caller.  An actor sleeps and checks again.  A simulated or
  * single-threaded node has no threads of its own, so the caller runs the node
  * while it waits.  Any other thread waits for the node's event loops to signal
- * a condition variable. */
+ * a condition variable.
+ *
+ * The *driver* of a single-threaded node is the thread that has last called
+ * ht_node_poll(), or is in ht_node_run().  It may use the node between its
+ * polls without a lock.  So as long as it lives, no other thread runs the node
+ * for the sake of a wait. */
+#include <errno.h>
+#include <signal.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include "actor/sched/wait.h"
 #include "base/os/clock.h"
 #include "node/server/server.h"
@@ -12,24 +22,80 @@
 #define LOOK_AGAIN_MS  50
 #define ACTOR_LOOKS_MS 5 /* a waiting actor is not told of changes */
 
-static bool wait_single(struct hti_server *server,
-                        bool (*is)(void *arg),
-                        void *arg,
-                        uint64_t until_ms)
-{
-    while (!is(arg)) {
-        uint64_t now = ht_now_ms(server->node);
+/* ---- who runs a single-threaded node ------------------------------------ */
 
-        if (now >= until_ms) {
-            return false;
-        }
-        if (until_ms - now > LOOK_AGAIN_MS) {
-            now = until_ms - LOOK_AGAIN_MS;
-        }
-        hti_loop_poll(&server->loops[0], (until_ms - now) * 1000000u);
-    }
-    return true;
+static bool is_single(const struct hti_server *server)
+{
+    return server->settings->c.single_threaded &&
+           !hti_server_is_simulated(server);
 }
+
+/* A program that has become a daemon has no parent, and owns the node. */
+bool hti_server_is_foreign(struct hti_server *server)
+{
+    return hti_rt_is_inherited(server->node) &&
+           (hti_rt_why_dead(server->node) != NULL ||
+            kill(server->process, 0) == 0 || errno != ESRCH);
+}
+
+static void adopt(struct hti_server *server)
+{
+    if (hti_rt_is_inherited(server->node)) {
+        /* A thread that was polling at the fork is gone. */
+        pthread_mutex_init(&server->poll_lock, NULL);
+        server->process = getpid();
+        server->driver = 0;
+        hti_rt_adopt(server->node);
+    }
+}
+
+void hti_server_take_over(struct hti_server *server, bool drives)
+{
+    if (!is_single(server)) {
+        return;
+    }
+    adopt(server);
+    if (!drives) {
+        server->driver = 0;
+    } else if (server->driver == 0 || hti_sched_current(server->node) < 0) {
+        server->driver = syscall(SYS_gettid);
+    }
+}
+
+void hti_server_poll(struct hti_server *server, uint64_t wait_ns)
+{
+    pthread_mutex_lock(&server->poll_lock);
+    hti_loop_poll(&server->loops[0], wait_ns);
+    pthread_mutex_unlock(&server->poll_lock);
+}
+
+static bool has_other_driver(const struct hti_server *server)
+{
+    long driver = server->driver;
+
+    return driver != 0 && driver != syscall(SYS_gettid) &&
+           syscall(SYS_tgkill, server->process, driver, 0) == 0;
+}
+
+/* Runs the node for up to ms, and returns true, unless another thread runs it.
+ * A driver that begins meanwhile waits for the lock. */
+static bool poll_unless_driven(struct hti_server *server, uint64_t ms)
+{
+    bool polls;
+
+    adopt(server);
+    if (pthread_mutex_trylock(&server->poll_lock) != 0) {
+        return false;
+    }
+    polls = !has_other_driver(server);
+    if (polls) {
+        hti_loop_poll(&server->loops[0], ms * 1000000u);
+    }
+    pthread_mutex_unlock(&server->poll_lock);
+    return polls;
+}
+
+/* ---- waiting ------------------------------------------------------------ */
 
 static ht_err wait_in_actor(ht_node *node,
                             bool (*is)(void *arg),
@@ -56,6 +122,9 @@ ht_err hti_server_wait(struct hti_server *server,
                             : ht_now_ms(server->node) + timeout_ms;
     bool holds = false;
 
+    if (hti_rt_why_dead(server->node) != NULL) {
+        return HT_ECLOSED;
+    }
     if (ht_current() != NULL && hti_may_wait(server->node)) {
         return wait_in_actor(server->node, is, arg, until_ms);
     }
@@ -65,12 +134,9 @@ ht_err hti_server_wait(struct hti_server *server,
                    ? HT_OK
                    : HT_ETIMEDOUT;
     }
-    if (server->settings->c.single_threaded) {
-        return wait_single(server, is, arg, until_ms) ? HT_OK : HT_ETIMEDOUT;
-    }
     atomic_fetch_add(&server->waiters, 1);
     for (;;) {
-        uint64_t seen, now;
+        uint64_t seen, now, ms;
 
         pthread_mutex_lock(&server->lock);
         seen = server->changes;
@@ -80,11 +146,13 @@ ht_err hti_server_wait(struct hti_server *server,
         if (holds || now >= until_ms) {
             break;
         }
+        ms = until_ms - now < LOOK_AGAIN_MS ? until_ms - now : LOOK_AGAIN_MS;
+        if (is_single(server) && poll_unless_driven(server, ms)) {
+            continue;
+        }
         pthread_mutex_lock(&server->lock);
         if (server->changes == seen) {
-            struct timespec end = hti_cond_end(until_ms - now < LOOK_AGAIN_MS
-                                                   ? (uint32_t)(until_ms - now)
-                                                   : LOOK_AGAIN_MS);
+            struct timespec end = hti_cond_end((uint32_t)ms);
 
             (void)pthread_cond_timedwait(&server->changed, &server->lock, &end);
         }

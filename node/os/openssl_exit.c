@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* openssl_exit.c - lets OpenSSL's cleanup wait for Hardtack's threads
+ * (openssl_exit.h). */
+#include "node/os/openssl_exit.h"
+
+#include <openssl/crypto.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <time.h>
+#include <unistd.h>
+
+/* A callback may block for ever, and must not keep the process from ending. */
+#define WAIT_MS_MAX 1000
+
+static _Atomic unsigned users;
+static _Atomic bool is_closed;
+static _Thread_local bool has_entered;
+
+void hti_openssl_leave(void)
+{
+    if (has_entered) {
+        has_entered = false;
+        atomic_fetch_sub(&users, 1);
+    }
+}
+
+void hti_openssl_enter(void)
+{
+    if (!has_entered) {
+        has_entered = true;
+        atomic_fetch_add(&users, 1);
+    }
+    while (atomic_load(&is_closed)) {
+        hti_openssl_leave();
+        (void)pause();
+    }
+}
+
+static void on_cleanup(void)
+{
+    hti_openssl_leave(); /* A callback may have called exit(). */
+    atomic_store(&is_closed, true);
+    for (int ms = 0; ms < WAIT_MS_MAX && atomic_load(&users) != 0; ms++) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    }
+}
+
+static void on_fork(void)
+{
+    atomic_store(&users, has_entered);
+}
+
+static void watch(void)
+{
+    (void)OPENSSL_atexit(on_cleanup);
+    (void)pthread_atfork(NULL, NULL, on_fork);
+}
+
+void hti_openssl_watch_exit(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, watch);
+}
