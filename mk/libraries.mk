@@ -78,14 +78,25 @@ LINKED    = $(filter %.o,$^) $(filter $^,$(ARCHIVES)) \
 # An add-on finds the libraries that it needs beside itself, wherever they are installed.
 BESIDE := -Wl,-rpath,'$$ORIGIN'
 
+# A function of the program must not replace one of ours that has the same name.  Within a library the linker sees to
+# that.  Between libraries, each public function ht_NAME is called by a second name, ht__NAME.  The first command
+# prints the linker's options that define those names for some objects, and the second a table that renames their uses.
+SECOND_NAMES = $(CROSS)nm -g --defined-only $(1) | sed -n 's/.* T ht_\(.*\)/--defsym=ht__\1=ht_\1/p'
+SECOND_USES  = $(CROSS)nm -D --defined-only /dev/null $(1) 2>/dev/null | sed -n 's/.* T ht__\([^@]*\).*/ht_\1 ht__\1/p'
+
 # library NAME, its objects, what else its shared object contains or links, flags for the linker
+# It is never unloaded, because threads may still run its code (node/host.c).
 define library
 $(BUILD)/lib$(1).a: $(2)
 	$(Q)rm -f $$@ && $(AR) rcs $$@ $$^
 
 $(BUILD)/lib$(1).so.$(VERSION): $(2) $(3) node/libhardtack.map
-	$(Q)$(CC) -shared $(SAN) $$(LDFLAGS) -Wl,-soname,lib$(1).so.$(SOVER) \
-		-Wl,--version-script=node/libhardtack.map -o $$@ $(2) $(3) $(4)
+	$(Q)$(CROSS)ld -r -o $$@.o $$(filter %.o,$$^)
+	$(Q)$$(call SECOND_USES,$$(filter %.so.$(VERSION),$$^)) >$$@.uses && $(CROSS)objcopy --redefine-syms=$$@.uses $$@.o
+	$(Q)$$(call SECOND_NAMES,$$@.o) >$$@.names
+	$(Q)$(CC) -shared $(SAN) $$(LDFLAGS) -Wl,-soname,lib$(1).so.$(SOVER),-z,nodelete,-Bsymbolic-functions,@$$@.names \
+		-Wl,--version-script=node/libhardtack.map -o $$@ $$@.o $$(filter %.so.$(VERSION),$$^) $(4)
+	$(Q)rm $$@.o $$@.uses $$@.names
 	$(Q)ln -sf $$(@F) $(BUILD)/lib$(1).so.$(SOVER)
 	$(Q)ln -sf $$(@F) $(BUILD)/lib$(1).so
 endef

@@ -13,7 +13,8 @@ BENCH_BINS := $(patsubst %.c,$(BUILD)/%,$(wildcard bench/*.c))
 
 # The program exports the libraries to its plugins, needed here or not.
 $(CLI_BIN): $(PROGRAM_OBJS) node/libhardtack.list
-	$(Q)mkdir -p $(@D) && $(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list \
+	$(Q)mkdir -p $(@D) && $(call SECOND_NAMES,$(filter %.o,$^)) >$(BUILD)/program.names
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list,@$(BUILD)/program.names \
 		-o $@ $(filter %.o,$^) $(CLI_LIBS) $(GW_LIBS) $(LIBS)
 
 # An example links every .proto of its folder.

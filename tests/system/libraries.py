@@ -34,7 +34,8 @@ def offered(build):
 
 def exported(path, table="-D"):
     out = subprocess.run(["nm", table, "--defined-only", path], check=True, capture_output=True, text=True).stdout
-    return {line.split()[-1].split("@")[0] for line in out.splitlines() if line and " A " not in line}
+    # The libraries call each other by the second name ht__NAME of a function ht_NAME (mk/libraries.mk).
+    return {line.split()[-1].split("@")[0] for line in out.splitlines() if line and " A " not in line and " ht__" not in line}
 
 
 def load(path):
