@@ -27,7 +27,7 @@ PREFIX  ?= /usr/local
 LIBDIR  ?= $(PREFIX)/lib
 Q       := $(if $(V),,@)
 
-ifneq ($(AS_BUILT)$(filter install,$(MAKECMDGOALS)),)
+ifneq ($(AS_BUILT)$(filter install install-core,$(MAKECMDGOALS)),)
 $(eval $(file <$(BUILD)/flags))
 endif
 
@@ -35,7 +35,7 @@ all: ## building: the libraries, the program and the examples
 
 .SECONDEXPANSION:
 .SECONDARY:
-.PHONY: all installed install clean help
+.PHONY: all installed install install-core clean help
 
 # Each file uses the variables of those before it.
 include mk/flags.mk mk/libraries.mk mk/programs.mk mk/tests.mk mk/tasks.mk
@@ -48,8 +48,13 @@ all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS)
 installed: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
+INSTALL = PREFIX=$(PREFIX) LIBDIR=$(LIBDIR) VERSION=$(VERSION) SOVER=$(SOVER) BUILD=$(BUILD) FETCHED=$(FETCHED) IPSEC_MB=$(IPSEC_MB) scripts/install
+
 install: installed ## building: install the last build into DESTDIR/PREFIX
-	$(Q)PREFIX=$(PREFIX) LIBDIR=$(LIBDIR) VERSION=$(VERSION) SOVER=$(SOVER) BUILD=$(BUILD) FETCHED=$(FETCHED) IPSEC_MB=$(IPSEC_MB) scripts/install
+	$(Q)$(INSTALL)
+
+install-core: $(LIB_A) $(LIB_SO) ## building: build and install only libhardtack, which needs none of the add-ons' libraries
+	$(Q)$(INSTALL) --core
 
 clean: ## building: remove build/
 	$(Q)rm -rf build
