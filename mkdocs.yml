@@ -25,7 +25,7 @@ markdown_extensions:
 nav:
   - README.md
   - The core:
-      - Basics: [tutorial.md, concepts.md, actors.md, calls.md, groups.md, clustering.md]
+      - Basics: [tutorial.md, concepts.md, actors.md, calls.md, groups.md, clustering.md, embedding.md]
       - More: [services.md, kinds.md, bugs.md, carrying.md, inspect.md, tracing.md]
       - Operate: [operations.md, security.md, containers.md, upgrading.md, troubleshooting.md]
   - Add-ons:
