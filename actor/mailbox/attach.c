@@ -31,7 +31,6 @@ struct hti_attachment {
     int fd;
     unsigned epoch; /* the node's: see hti_rt_begin_epoch() */
     long thread_id;
-    uint32_t sender;
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -370,8 +369,7 @@ static ht_err attachment_new(ht_node *node, struct hti_attachment **ret)
     }
     *at = (struct hti_attachment){.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
                                   .epoch = node->epoch,
-                                  .thread_id = syscall(SYS_gettid),
-                                  .sender = hti_rt_sender(node, 0)};
+                                  .thread_id = syscall(SYS_gettid)};
     if (at->fd < 0) {
         free(at);
         return HT_EIO;
@@ -389,8 +387,6 @@ static ht_err on_init(ht_actor *self, void *arg)
 
     (void)snprintf(label, sizeof(label), "thread %ld", at->thread_id);
     (void)ht_set_label(self, label);
-    /* The actor sends behind what its thread has sent before. */
-    self->sender = at->sender;
     at->handle.node = self->node;
     at->handle.self_pid = self->self_pid;
     at->handle.behavior = self->behavior;

@@ -3,9 +3,9 @@
  *
  * On its way to another node, everything waits in the queue of its sender, so
  * it stays in order however it is addressed.  The sender is the running actor,
- * or else the thread.  An actor that a thread has attached shares the thread's
- * id.  A proxy, an actor that has just ended, and the parent of a subprocess
- * name another sender with ht_send_as().
+ * or else the actor that the thread has attached, or else the thread.  A proxy,
+ * an actor that has just ended, and the parent of a subprocess name another
+ * sender with ht_send_as().
  *
  * An id is a hash.  If two senders get the same id, they share a queue, which
  * breaks no order. */
@@ -51,7 +51,7 @@ uint32_t hti_rt_sender(const ht_node *node, uint64_t from)
     if (hti_thread.sender != 0) {
         return hti_thread.sender | HTI_SENDER_BIT;
     }
-    return from != 0 && from != hti_attached_ref(node).pid
-               ? hti_sender_of_actor(node, from)
-               : ht_sender_id((uintptr_t)&hti_thread);
+    from = from != 0 ? from : hti_attached_ref(node).pid;
+    return from != 0 ? hti_sender_of_actor(node, from)
+                     : ht_sender_id((uintptr_t)&hti_thread);
 }

@@ -105,8 +105,8 @@ HT_API HT_MUSTUSE ht_err ht_act_wait(ht_node *node,
  * runs the callbacks of asynchronous calls.  Outside those callbacks,
  * ht_current() is NULL, and the thread may use every function that blocks.
  *
- * All that the thread sends on this node comes from the actor, so ht_msg_from()
- * names it.  Its calls inherit no deadline from a call that it has received.
+ * From now on, all that the thread sends on this node comes from the actor, and
+ * is in that sender's order.  It inherits no deadline from a received call.
  *
  * spec may be NULL.  It gives the name and the mailbox's limits as for
  * ht_spawn(), and its arg is the first ht_state().  The actor has the label

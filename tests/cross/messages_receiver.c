@@ -249,7 +249,8 @@ static void receivers_open(Messages__Receivers_Service *service,
     trial.node = ht_actor_node(ht_current());
     trial.sender_name = name_of("s", plan->id);
     trial.pauses = plan->slow;
-    trial.loops = plan->id % 2 == 0 && ht_receive_any != NULL;
+    trial.loops =
+        plan->id % 2 == 0 && ht_receive_any != NULL && !ends_are_threads;
     err = await(&lock, is_sender_known) ? spawn_both(plan) : HT_ENOPROC;
     err = err != HT_OK ? err : join("one", plan->id, trial.receiver);
     err = err != HT_OK ? err : join("all", plan->id, trial.receiver);

@@ -181,10 +181,20 @@ static ht_err drain(struct signal *s, ht_dest *to, ht_bytes a)
     return ht_drain(s->node, to->ref);
 }
 
+static void stop_self(ht_actor *self, void *arg)
+{
+    (void)arg;
+    (void)ht_stop(ht_actor_node(self), ht_self(self), NULL);
+}
+
+/* A stop would end an attached actor at once, although its thread still has to
+ * read its streams.  So it comes with the thread's next receive. */
 static ht_err end_self(struct signal *s, ht_dest *to, ht_bytes a)
 {
     (void)to, (void)a;
-    return ht_stop(s->node, ht_self(s->self), NULL);
+    return ht_current() == NULL
+               ? ht_run_in(s->node, ht_self(s->self), stop_self, NULL, NULL)
+               : ht_stop(s->node, ht_self(s->self), NULL);
 }
 
 static const struct kind {

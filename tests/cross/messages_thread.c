@@ -28,18 +28,19 @@ static void *run(void *arg)
 {
     struct birth *birth = arg;
     const ht_behavior *behavior = birth->spec.behavior;
-    void *init_arg = birth->spec.arg;
     ht_actor *self = NULL;
     ht_received got;
     ht_err err;
 
     birth->spec.behavior = NULL;
-    err = birth->err = ht_attach(birth->node, &birth->spec, &self);
-    birth->ref = err == HT_OK ? ht_self(self) : (ht_ref){0};
-    (void)sem_post(&birth->done);
-    if (err == HT_OK && behavior->init != NULL) {
-        err = behavior->init(self, init_arg);
+    err = ht_attach(birth->node, &birth->spec, &self);
+    if (err == HT_OK) {
+        birth->ref = ht_self(self);
+        err = behavior->init != NULL ? behavior->init(self, birth->spec.arg)
+                                     : HT_OK;
     }
+    birth->err = err;
+    (void)sem_post(&birth->done);
     while (err == HT_OK && ht_receive_any(self, HT_INFINITE, &got) == HT_OK) {
         err = pass_on(behavior, self, &got);
     }

@@ -22,13 +22,15 @@ int run(void)
     }
     err = ht_cast_to(node, &(ht_dest){.name = "nobody"}, "Note", NULL, 0);
 #ifdef WITH_GATEWAY
+    const ht_gateway_config web = {.port = HT_PORT_ANY,
+                                   .public_targets = &config.name,
+                                   .public_targets_count = 1};
     ht_gateway *gateway;
 
-    if (ht_gateway_start(node, &(ht_gateway_config){.port = HT_PORT_ANY},
-                         &gateway) != HT_OK) {
+    if (ht_gateway_start(node, &web, &gateway) != HT_OK) {
         return 1;
     }
-    ht_gateway_stop(gateway);
+    ht_gateway_free(gateway);
 #endif
     ht_node_free(node);
     return err != HT_ENOPROC;
