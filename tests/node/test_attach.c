@@ -316,6 +316,40 @@ TEST(test_freeing_the_node_ends_a_wait)
     CHECK_ERR(result_of(thread), HT_ECANCELLED);
 }
 
+/* It uses only `self`, because the node may be gone at any moment. */
+static void *receive_busily(void *attached)
+{
+    ht_actor *self;
+    ht_received own = {0};
+    ht_err err = ht_attach(node, NULL, &self);
+
+    if (err == HT_OK) {
+        err = ht_timer_start(self, 0, 1, NULL, &(ht_timer_id){0});
+    }
+    *(_Atomic bool *)attached = true;
+    for (unsigned i = 0; err == HT_OK || err == HT_ETIMEDOUT; i++) {
+        err = ht_receive_any(self, i % 64 == 0, &own);
+        (void)ht_reply_ok(self, own.call, NULL, 0);
+    }
+    return (void *)(intptr_t)err;
+}
+
+TEST(test_a_node_is_freed_while_a_thread_comes_and_goes)
+{
+    ht_config config = node_config("a", HT_ENCRYPT_DEFAULT, &lines);
+
+    for (int round = 0; round < 20; round++) {
+        _Atomic bool attached = false;
+        pthread_t thread;
+
+        CHECK(pthread_create(&thread, NULL, receive_busily, &attached) == 0);
+        WAIT_FOR(attached);
+        ht_node_free(node);
+        CHECK_ERR(result_of(thread), HT_ECANCELLED);
+        node = node_start(&config);
+    }
+}
+
 static void leave(ht_actor *self, void *arg)
 {
     (void)arg;
