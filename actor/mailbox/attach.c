@@ -306,6 +306,11 @@ ht_err hti_attachment_wait(struct hti_attachment *at,
     }
 }
 
+bool hti_attachment_is_detached(const struct hti_attachment *at)
+{
+    return at->is_detached;
+}
+
 const ht_event *hti_attachment_keep(struct hti_attachment *at,
                                     const ht_event *event)
 {

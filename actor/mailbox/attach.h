@@ -74,6 +74,10 @@ ht_err hti_attachment_wait(struct hti_attachment *attachment,
 const ht_event *hti_attachment_keep(struct hti_attachment *attachment,
                                     const ht_event *event);
 
+/* Returns whether a callback has called ht_detach().  It is for the thread
+ * while it is inside. */
+bool hti_attachment_is_detached(const struct hti_attachment *attachment);
+
 /* Runs the actor's turn on a scheduler. */
 void hti_attachment_turn(struct hti_attachment *attachment);
 

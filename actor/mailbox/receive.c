@@ -219,6 +219,11 @@ ht_err ht_receive_any(ht_actor *self, uint32_t timeout_ms, ht_received *ret_got)
         got = (ht_received){0};
         err = hti_wait_until(&wait, HTI_WAIT_ITEM, deadline_ns);
     } while (err == HT_OK && !take(self, wait.item, &got));
+    /* The caller must not use a handle again that a callback has given up. */
+    if (HTI_SELDOM(entry.entered != NULL) &&
+        hti_attachment_is_detached(entry.entered)) {
+        return HT_ECANCELLED;
+    }
     if (err == HT_OK) {
         *ret_got = got;
     }

@@ -361,7 +361,7 @@ TEST(test_a_callback_may_detach)
     ht_ref ref = ht_self(me);
 
     CHECK_OK(ht_run_in(node, ref, leave, NULL, NULL));
-    CHECK_OK(ht_receive_any(me, PATIENCE_MS, &got));
+    CHECK_ERR(ht_receive_any(me, PATIENCE_MS, &got), HT_ECANCELLED);
     me = NULL;
     WAIT_FOR(!ht_is_alive(node, ref));
 }
