@@ -48,7 +48,8 @@ $(WHEEL)/_native.abi3.so: $(WHEEL_OBJS) $(PY_OBJS) $(PY_LINKS)
 	$(Q)$(PY_LINK) $(WHEEL_LIBS)
 
 $(WHEEL)/hardtack: $(WHEEL_OBJS) $(filter-out %/node/tls/aes.o %/node/os/shared_library.o,$(PROGRAM_OBJS))
-	$(Q)$(CC) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list -o $@ $^ $(CLI_LIBS) $(GW_LIBS) $(WHEEL_LIBS)
+	$(Q)$(call SECOND_NAMES,$^) >$(BUILD)/wheel-program.names
+	$(Q)$(CC) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list,@$(BUILD)/wheel-program.names -o $@ $^ $(CLI_LIBS) $(GW_LIBS) $(WHEEL_LIBS)
 
 wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## building: a wheel that needs no compiler and no system package
 	$(Q)FETCHED=$(FETCHED) CC='$(CC)' PYTHON=$(PYTHON) scripts/wheel $(WHEEL)
