@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "actor/sched/wait.h"
@@ -36,14 +37,11 @@ static bool is_stopped(void *arg)
 static void wait_stop_fd(struct hti_server *server)
 {
     struct pollfd fd = {.fd = server->stop_fd, .events = POLLIN};
-    uint64_t count;
 
     while (!is_stopped(server)) {
         (void)poll(&fd, 1, -1);
-    }
-    /* EAGAIN: another thread has read it first. */
-    if (read(server->stop_fd, &count, sizeof(count)) < 0 && errno != EAGAIN) {
-        return;
+        /* A child of fork() may have written it, without stopping this node. */
+        (void)eventfd_read(fd.fd, &(eventfd_t){0});
     }
 }
 
@@ -249,4 +247,17 @@ ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
                                 ? UINT64_MAX
                                 : (uint64_t)timeout_ms * 1000000u);
     return HT_OK;
+}
+
+bool ht_node_let_work(ht_node *node, uint32_t ms)
+{
+    struct hti_server *server = node != NULL ? hti_server_of(node) : NULL;
+
+    if (server != NULL && hti_server_is_foreign(server)) {
+        return false;
+    }
+    if (server != NULL && ms != 0) {
+        (void)hti_server_wait(server, never, NULL, ms);
+    }
+    return true;
 }

@@ -685,8 +685,9 @@ void ht_node_free(ht_node *node)
     if (server == NULL || hti_server_is_foreign(server)) {
         return;
     }
-    /* A callback that calls exit() gets here through an exit handler. */
-    if (ht_current() != NULL) {
+    /* A callback or a signal handler that calls exit() gets here through an
+     * exit handler.  This thread would then wait for its own loop. */
+    if (ht_current() != NULL || hti_loop_is_running(node)) {
         ht_log_mistake(node, __func__, "a callback cannot free a node");
         return;
     }

@@ -231,7 +231,6 @@ static struct ht_gateway *gateway_new(ht_node *node)
     g->first_protocol = &gw_first_bytes_protocol;
     pthread_mutex_init(&g->lock, NULL);
     pthread_mutex_init(&g->tls_lock, NULL);
-    pthread_cond_init(&g->ended, NULL);
     gw_handovers_init(&g->handovers);
     g->started_ms = ht_now_ms(g->node);
     return g;
@@ -412,22 +411,14 @@ void ht_gateway_drain(ht_gateway *gateway, uint32_t spread_ms)
 
 /* ---- the end ------------------------------------------------------------ */
 
-/* A single-threaded node must be driven meanwhile. */
-static void wait_for_actors(struct ht_gateway *g)
+static bool has_actors(struct ht_gateway *g)
 {
+    bool has;
+
     pthread_mutex_lock(&g->lock);
-    while (g->actors > 0) {
-        pthread_mutex_unlock(&g->lock);
-        if (ht_node_poll(g->node, 1) == HT_OK) {
-            pthread_mutex_lock(&g->lock);
-            continue;
-        }
-        pthread_mutex_lock(&g->lock);
-        while (g->actors > 0) {
-            pthread_cond_wait(&g->ended, &g->lock);
-        }
-    }
+    has = g->actors > 0;
     pthread_mutex_unlock(&g->lock);
+    return has;
 }
 
 static void stop_if(struct ht_gateway *g, ht_ref ref)
@@ -439,7 +430,7 @@ static void stop_if(struct ht_gateway *g, ht_ref ref)
 
 void ht_gateway_free(ht_gateway *g)
 {
-    if (g == NULL) {
+    if (g == NULL || !ht_node_let_work(g->node, 0)) {
         return;
     }
     atomic_store(&g->stopping, true);
@@ -452,7 +443,9 @@ void ht_gateway_free(ht_gateway *g)
     stop_if(g, g->status_ref);
     stop_if(g, g->dashboard_ref);
     stop_if(g, g->operator_ref);
-    wait_for_actors(g);
+    while (has_actors(g)) {
+        (void)ht_node_let_work(g->node, 1);
+    }
     gw_metrics_stop(g);
     for (unsigned i = 0; i < g->loops_count; i++) {
         gw_deflate_free(g->loops[i].deflate);
@@ -476,6 +469,5 @@ void ht_gateway_free(ht_gateway *g)
     gw_config_free(g->config);
     pthread_mutex_destroy(&g->lock);
     pthread_mutex_destroy(&g->tls_lock);
-    pthread_cond_destroy(&g->ended);
     free(g);
 }

@@ -37,6 +37,11 @@
 
 static _Thread_local struct hti_loop *current_loop;
 
+bool hti_loop_is_running(const ht_node *node)
+{
+    return current_loop != NULL && current_loop->node == node;
+}
+
 bool hti_loop_is_current(const struct hti_loop *loop)
 {
     return current_loop == loop && hti_sched_is_held();

@@ -170,6 +170,9 @@ bool hti_loop_sleeps(const struct hti_loop *loop);
 /* Returns whether this thread may use the loop now.  A callback of an actor may
  * do so only between hti_sched_hold() and hti_sched_release(). */
 bool hti_loop_is_current(const struct hti_loop *loop);
+/* Returns whether this thread is in the middle of running a loop of the node.
+ */
+bool hti_loop_is_running(const ht_node *node);
 
 /* ---- the loop's own thread ---------------------------------------------- */
 

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "actor/sched/wait.h"
+#include "actor/state/state.h"
 #include "base/os/clock.h"
 #include "node/server/server.h"
 
@@ -30,10 +31,26 @@ static bool is_single(const struct hti_server *server)
            !hti_server_is_simulated(server);
 }
 
+/* It is cached, because a driver asks at each poll.  A fork changes it. */
+static long thread_id(void)
+{
+    static _Thread_local struct {
+        unsigned epoch;
+        pid_t id;
+    } known;
+
+    if (known.id == 0 || known.epoch != hti_epoch) {
+        known.epoch = hti_epoch;
+        known.id = (pid_t)syscall(SYS_gettid);
+    }
+    return known.id;
+}
+
 /* A program that has become a daemon has no parent, and owns the node. */
 bool hti_server_is_foreign(struct hti_server *server)
 {
     return hti_rt_is_inherited(server->node) &&
+           !hti_server_is_simulated(server) &&
            (hti_rt_why_dead(server->node) != NULL ||
             kill(server->process, 0) == 0 || errno != ESRCH);
 }
@@ -55,11 +72,7 @@ void hti_server_take_over(struct hti_server *server, bool drives)
         return;
     }
     adopt(server);
-    if (!drives) {
-        server->driver = 0;
-    } else if (server->driver == 0 || hti_sched_current(server->node) < 0) {
-        server->driver = syscall(SYS_gettid);
-    }
+    server->driver = drives ? thread_id() : 0;
 }
 
 void hti_server_poll(struct hti_server *server, uint64_t wait_ns)
@@ -73,7 +86,7 @@ static bool has_other_driver(const struct hti_server *server)
 {
     long driver = server->driver;
 
-    return driver != 0 && driver != syscall(SYS_gettid) &&
+    return driver != 0 && driver != thread_id() &&
            syscall(SYS_tgkill, server->process, driver, 0) == 0;
 }
 

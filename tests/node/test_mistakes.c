@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_mistakes.c - a beginner's mistakes get a sentence, and a single-threaded
  * node runs only on the thread that drives it. */
+#include <hardtack/layer.h>
 #include <protobuf-c/protobuf-c.h>
 
 #include "tests/node/fixture.h"
@@ -236,6 +237,28 @@ TEST(test_a_node_whose_driver_has_ended_is_run_by_a_waiter)
     CHECK_OK(outcome);
     (void)join_and_drain(NULL);
     CHECK_OK(outcome);
+}
+
+static void *let_work(void *arg)
+{
+    (void)ht_node_let_work(node, 20);
+    return arg;
+}
+
+TEST(test_a_waiter_that_then_polls_is_the_driver)
+{
+    pthread_t other;
+
+    start_single();
+    CHECK(pthread_create(&other, NULL, poll_once, NULL) == 0);
+    CHECK(pthread_join(other, NULL) == 0);
+    is_driver = true;
+    CHECK_OK(join());
+    CHECK_OK(ht_node_poll(node, 0));
+    strays = 0;
+    CHECK(pthread_create(&other, NULL, let_work, NULL) == 0);
+    CHECK(pthread_join(other, NULL) == 0);
+    assert_int_equal(strays, 0);
 }
 
 CHECK_MAIN(setup, teardown)

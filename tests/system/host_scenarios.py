@@ -90,7 +90,7 @@ def unload(scene, static):
         flags = run(scene, "pkg-config", "--static", "--libs", scene.path("core/lib/pkgconfig/hardtack.pc")).stdout
         links = flags.replace("-lhardtack", scene.path("core/lib/libhardtack.a")).split()
     module = build(scene, HOSTS / "module.c", "-shared", "-fPIC", links=links)
-    run(scene, build(scene, HOSTS / "loader.c", "-rdynamic", links=()), module)
+    equal("HT-INVALID" in run(scene, build(scene, HOSTS / "loader.c", "-rdynamic", links=()), module).stderr, False)
 
 
 @scenario

@@ -16,8 +16,6 @@ void gw_release(struct ht_gateway *gateway)
 {
     pthread_mutex_lock(&gateway->lock);
     assert(gateway->actors > 0);
-    if (--gateway->actors == 0) {
-        pthread_cond_broadcast(&gateway->ended);
-    }
+    gateway->actors--;
     pthread_mutex_unlock(&gateway->lock);
 }

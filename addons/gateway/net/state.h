@@ -65,7 +65,6 @@ struct ht_gateway {
     SSL_CTX *tls;             /* NULL: plaintext */
 
     pthread_mutex_t lock;
-    pthread_cond_t ended;
     unsigned actors; /* under lock: the number of actors that use this struct */
 
     /* The gateway's service actors.  A ref is none if its actor was not

@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "addons/store/kv/form/form.h"
 #include "addons/store/kv/form/list.h"
@@ -174,18 +173,12 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
  * and until *running is false, unless that is NULL. */
 static void end_actor(ht_node *node, ht_ref actor, const atomic_bool *running)
 {
-    const struct timespec pause = {.tv_nsec = 1000000};
-
     if (ht_ref_is_none(actor)) {
         return;
     }
     (void)ht_stop(node, actor, "the store stops");
     while (ht_is_alive(node, actor) || (running != NULL && *running)) {
-        /* The actors of a single-threaded node end only while somebody drives
-         * the node. */
-        if (ht_node_poll(node, 1) != HT_OK) {
-            (void)nanosleep(&pause, NULL);
-        }
+        (void)ht_node_let_work(node, 1);
     }
 }
 
@@ -196,7 +189,7 @@ bool hts_kv_table_is_up(const ht_kv *kv)
 
 void ht_kv_free(ht_kv *kv)
 {
-    if (kv == NULL) {
+    if (kv == NULL || !ht_node_let_work(kv->node, 0)) {
         return;
     }
     end_actor(kv->node, kv->front_ref, NULL);

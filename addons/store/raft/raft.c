@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "addons/store/raft/budget.h"
 #include "addons/store/raft/member.h"
@@ -343,22 +342,9 @@ static bool has_ended(ht_raft *raft)
     return !alive && !ht_is_alive(raft->node, raft->supervisor);
 }
 
-/* The actors of a single-threaded node end only while somebody drives the
- * node. */
-static void wait_ended(ht_raft *raft)
-{
-    const struct timespec pause = {.tv_nsec = 1000000};
-
-    while (!has_ended(raft)) {
-        if (ht_node_poll(raft->node, 1) != HT_OK) {
-            (void)nanosleep(&pause, NULL);
-        }
-    }
-}
-
 void ht_raft_free(ht_raft *raft)
 {
-    if (raft == NULL) {
+    if (raft == NULL || !ht_node_let_work(raft->node, 0)) {
         return;
     }
     forget(raft);
@@ -366,7 +352,9 @@ void ht_raft_free(ht_raft *raft)
     raft->closing = true;
     (void)pthread_mutex_unlock(&raft->lock);
     (void)ht_stop(raft->node, raft->supervisor, "the member is stopped");
-    wait_ended(raft);
+    while (!has_ended(raft)) {
+        (void)ht_node_let_work(raft->node, 1);
+    }
     free_raft(raft);
 }
 
