@@ -496,6 +496,22 @@ TEST(test_a_damaged_snapshot_is_replaced_without_a_majority)
     end();
 }
 
+/* Nothing is written, so only the new snapshot finds the disk full. */
+TEST(test_a_leader_that_cannot_replace_its_snapshot_hands_over)
+{
+    begin(1, false);
+    ht_sim_kill(run.sim, run.victim);
+    write_values(5);
+    take_snapshot(run.leader);
+    damage_file(run.leader, SNAPSHOT, DELETED);
+    ht_sim_fill_disk(run.sim, run.leader, true);
+    HT_SIM_OK(run.sim, ht_sim_start(run.sim, run.victim));
+    ht_sim_run(run.sim, 20000);
+    CHECK(status_of(run.victim).applied_index ==
+          status_of(run.other).applied_index);
+    end();
+}
+
 /* write_values() fails the test if a single write is refused. */
 TEST(test_a_leader_with_a_full_disk_hands_over)
 {

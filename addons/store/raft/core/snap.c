@@ -432,7 +432,11 @@ ht_err hts_core_snap_done(struct hts_core *core, struct hts_job *job)
     }
     if (job->err != HT_OK) {
         abandon(core, job->err, job->text);
-        return HT_OK;
+        /* A member that needs a snapshot can get none from this leader. */
+        if (core->snap_is_damaged && hts_core_is(core, RAFT_LEADER)) {
+            hts_core_hand_over(core, "the leader's snapshot is damaged");
+        }
+        return core->failed;
     }
     if (core->taking == HTI_TAKING_END) {
         return taken(core, job->size);
