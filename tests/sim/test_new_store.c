@@ -117,6 +117,79 @@ TEST(test_the_store_waits_while_a_witness_knows_another)
     }
 }
 
+static ht_err refuse(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    (void)ht_reply_error(self, call, HT_EFAILED, "no report");
+    return HT_OK;
+}
+
+static void answer_with_errors(ht_sim *sim, unsigned node)
+{
+    static const ht_behavior refuser = {.handle = refuse};
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(ht_sim_node(sim, node),
+                      &(ht_actor_spec){.behavior = &refuser}, &ref));
+    CHECK_OK(ht_register(ht_sim_node(sim, node), "hardtack.raft.kv", ref));
+}
+
+TEST(test_only_the_silence_of_the_witness_keeps_the_store_waiting)
+{
+    ht_sim *sim = form_again(1);
+
+    answer_with_errors(sim, HOST);
+    answer_with_errors(sim, LATE_HOST);
+    ht_sim_heal(sim);
+    ht_sim_run(sim, TRIAL_MS);
+    HT_SIM_CHECK(sim, is_withdrawn(sim));
+    restart(sim, HOST);
+    HT_SIM_CHECK(sim, ht_sim_until(sim, serves, sim, REDIAL_MS));
+    ht_sim_free(sim);
+}
+
+static ht_err configure_apart(ht_config_file *file, unsigned node, void *arg)
+{
+    static const char *const names[MEMBERS] = {"n0@sim", "n1@sim", "n2@sim"};
+
+    (void)arg;
+    if (begun && node < MEMBERS) {
+        CHECK_OK(ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY));
+        CHECK_OK(ht_config_set(file, "kv", "members", names[node]));
+    }
+    return HT_OK;
+}
+
+/* Each node forms its own store, and their trials end one after the other. */
+TEST(test_one_of_several_new_stores_goes_on)
+{
+    static const ht_part *const parts[] = {&ht_kv_part, NULL};
+
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        const ht_sim_config config = {.seed = seed,
+                                      .nodes = MEMBERS,
+                                      .parts = parts,
+                                      .configure = configure_apart};
+        ht_sim *sim;
+
+        begun = false;
+        CHECK_OK(ht_sim_new(&config, &sim));
+        begun = true;
+        for (unsigned i = 0; i < MEMBERS; i++) {
+            ht_sim_isolate(sim, i, true);
+            restart(sim, i);
+            ht_sim_run(sim, 10000);
+        }
+        HT_SIM_CHECK(sim, serves(sim));
+        ht_sim_heal(sim);
+        for (unsigned i = 0; i < 3; i++) {
+            ht_sim_run(sim, REDIAL_MS);
+            HT_SIM_CHECK(sim, count_ready(sim) == 1);
+        }
+        ht_sim_free(sim);
+    }
+}
+
 static ht_err create(ht_node *node)
 {
     Hardtack__Empty empty = HARDTACK__EMPTY__INIT;

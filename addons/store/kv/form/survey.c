@@ -142,15 +142,23 @@ struct choice {
     size_t members_count;
 };
 
+static bool has_seat(const Report *own, const char *node)
+{
+    for (size_t i = 0; i < own->n_seats; i++) {
+        if (strcmp(own->seats[i]->node, node) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_wanted(const struct choice *choice, const ht_peer_info *peer)
 {
     const Report *own = choice->own;
     bool is = choice->everybody ||
-              hts_kv_list_has(own->list, own->n_list, peer->name);
+              hts_kv_list_has(own->list, own->n_list, peer->name) ||
+              has_seat(own, peer->name);
 
-    for (size_t i = 0; !is && i < own->n_seats; i++) {
-        is = strcmp(own->seats[i]->node, peer->name) == 0;
-    }
     for (size_t i = 0; !is && i < choice->members_count; i++) {
         is = choice->members[i].node == peer->node;
     }
@@ -238,6 +246,8 @@ struct hts_kv_view hts_kv_survey_view(struct hts_kv_survey *survey,
                                                 : &question->made;
         } else if (question->trusted) {
             view.silent = question->node;
+            view.is_witness_silent |= strcmp(own->witness, question->node) == 0;
+            view.is_member_silent |= has_seat(own, question->node);
         } else if (hts_kv_list_has(own->list, own->n_list, question->node)) {
             view.distrusted = question->node;
         }

@@ -70,31 +70,72 @@ static void learn(struct hts_kv_trial *trial,
     }
 }
 
+static uint64_t witness_of(const char *node, uint64_t store)
+{
+    return hti_hash_alike(node, strlen(node), store);
+}
+
+/* Whether the other's store is on trial, or has a member of ours as a witness.
+ */
+static bool is_stopped_by(const Report *other, const Report *self)
+{
+    bool is = other->trial_ms != 0;
+
+    for (size_t i = 0; !is && i < self->n_seats; i++) {
+        uint64_t witness = witness_of(self->seats[i]->node, self->group);
+
+        for (size_t k = 0; !is && k < other->n_witnesses; k++) {
+            is = other->witnesses[k] == witness;
+        }
+    }
+    return is && !other->waived;
+}
+
+/* Of two new stores that would stop each other, the one with the higher id
+ * gives way.  Then no node that knows it counts against ours. */
+static bool gives_way(const struct hts_kv_view *view, uint64_t store)
+{
+    for (size_t i = 0; store > view->self->group && i < view->count; i++) {
+        if (view->reports[i]->group == store &&
+            is_stopped_by(view->reports[i], view->self)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A `known` of 1 only says that a peer of that node may know a store. */
-static bool
-is_witness(struct hts_kv_trial *trial, const Report *other, uint64_t now_ms)
+static bool is_witness(struct hts_kv_trial *trial,
+                       const struct hts_kv_view *view,
+                       const Report *other,
+                       uint64_t now_ms)
 {
     uint64_t store = other->finished ? other->store : other->known;
 
     return store > 1 && store != trial->group &&
-           admit(trial, hti_hash_alike(other->node, strlen(other->node), store),
-                 now_ms < trial->ends_ms);
+           admit(trial, witness_of(other->node, store),
+                 now_ms < trial->ends_ms) &&
+           !gives_way(view, store);
 }
 
 /* A member reports only a witness that it sees itself, so no word goes in
- * circles.  A silent node may be the witness of the round before, or the member
- * that sees it. */
+ * circles.  The witness of the round before still counts if it is silent, or if
+ * a member is silent that may see it. */
 static void find_witness(struct hts_kv_trial *trial,
                          const struct hts_kv_view *view,
                          uint64_t now_ms)
 {
-    if (view->silent[0] == '\0') {
-        trial->near[0] = trial->any[0] = '\0';
+    if (!view->is_witness_silent) {
+        trial->near[0] = '\0';
+    }
+    if (!view->is_member_silent) {
+        memcpy(trial->any, trial->near, sizeof(trial->any));
     }
     for (size_t i = 0; i < view->count; i++) {
         const Report *other = view->reports[i];
 
-        if (other->group != trial->group && is_witness(trial, other, now_ms)) {
+        if (other->group != trial->group &&
+            is_witness(trial, view, other, now_ms)) {
             (void)snprintf(trial->near, sizeof(trial->near), "%s", other->node);
             memcpy(trial->any, trial->near, sizeof(trial->any));
         } else if (other->group == trial->group && other != view->self &&

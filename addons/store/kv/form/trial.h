@@ -6,7 +6,8 @@
  * The new store is therefore on *trial* for its first two minutes.  A trusted
  * peer that knows another store during that time becomes a *witness*.  No
  * member serves while one of them is connected to a witness that still knows
- * that store, unless an operator has run `raft create`.
+ * that store, unless an operator has run `raft create`.  If two new stores are
+ * each other's witnesses, the one with the lower id goes on serving.
  *
  * The members keep all this in memory, and learn it from each other's reports.
  * This module does no I/O and reads no clock.  Thread: the member's actor. */
