@@ -65,6 +65,13 @@ def the_server_watches_the_socket(scene):
 
 
 @scenario
+def a_role_that_cannot_read_the_settings(scene):
+    server = Postgres(scene)
+    server.sql("CREATE ROLE shop LOGIN; GRANT CREATE ON SCHEMA public TO shop; REVOKE SELECT ON pg_settings FROM PUBLIC")
+    put(start(scene, "a", alone_config(scene, server.conninfo + " user=shop")), "motd")
+
+
+@scenario
 def statements_stay_cheap_beside_a_long_transaction(scene):
     server = Postgres(scene)
     server.sql("CREATE EXTENSION pg_stat_statements")

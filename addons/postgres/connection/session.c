@@ -38,10 +38,9 @@ static const char settings[] =
  * transaction.  A server that lacks or reserves these settings is left alone.
  * Behind a pooler they would concern the pooler's socket, and not ours. */
 static const char socket_settings[] =
-    "SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES"
-    "  ('tcp_user_timeout', '10s'), ('tcp_keepalives_idle', '10s'),"
-    "  ('tcp_keepalives_interval', '2s')) wanted(name, value) USING (name)"
-    "  WHERE context = 'user'";
+    "SELECT set_config('tcp_user_timeout', '10s', false),"
+    "  set_config('tcp_keepalives_idle', '10s', false),"
+    "  set_config('tcp_keepalives_interval', '2s', false)";
 
 /* ---- failures ------------------------------------------------------------ */
 
@@ -257,13 +256,23 @@ void htp_session_send(struct htp_session *session,
     begin(session, send_query(session, query));
 }
 
+/* The socket's settings have their own transaction, so that the server can
+ * refuse them without undoing the others. */
 ht_err htp_session_settle(struct htp_session *session)
 {
     const struct htp_query query = {.text = socket_settings};
+    ht_err err;
 
-    begin(session,
-          send_settings(session, false) && send_text(session->conn, &query));
-    session->settled = htp_session_wait(session) == HT_OK;
+    begin(session, send_settings(session, false));
+    if (htp_session_wait(session) != HT_OK) {
+        return session->err;
+    }
+    begin(session, send_text(session->conn, &query));
+    err = htp_session_wait(session);
+    if (err != HT_ENOCONN && err != HT_ETIMEDOUT) {
+        session->err = HT_OK;
+        session->settled = true;
+    }
     return session->err;
 }
 
