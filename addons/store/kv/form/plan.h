@@ -21,8 +21,7 @@ struct hts_kv_view {
     size_t count;
     /* A connected, trusted node that has not answered, or "". */
     const char *silent;
-    /* Whether the silent nodes include self->witness, and one of self->seats.
-     */
+    /* Whether the silent nodes include self's witness, and any member. */
     bool is_witness_silent, is_member_silent;
     /* A named node that is connected but not trusted, or "". */
     const char *distrusted;

@@ -75,8 +75,7 @@ static uint64_t witness_of(const char *node, uint64_t store)
     return hti_hash_alike(node, strlen(node), store);
 }
 
-/* Whether the other's store is on trial, or has a member of ours as a witness.
- */
+/* Whether the other's store is on trial, or has our member as a witness. */
 static bool is_stopped_by(const Report *other, const Report *self)
 {
     bool is = other->trial_ms != 0;
