@@ -54,6 +54,9 @@ static ht_err
 try_statements(struct htp_session *session, const char *identity, bool json)
 {
     for (enum htp_statement i = 0; i < HTP_STATEMENTS; i++) {
+        if (i == HTP_MARK && !json) {
+            continue; /* the table of the copies may not exist */
+        }
         htp_sql_send(session, i, identity, json, NULL, 0);
         if (htp_session_wait(session) != HT_OK) {
             break;
