@@ -91,6 +91,29 @@ class Models(Case):
                 self.assertEqual(received(taker(mine), mine(grams=1), by=taker(theirs)).grams, grams)
         self.assertIn("Weight.grams was validated by the caller, and has now been converted again", logs.output[0])
 
+    def test_what_a_validator_was_made_with(self):
+        class Settings(dict):
+            __getattr__ = dict.__getitem__
+
+        class Lazy:
+            def __getattribute__(self, name):
+                raise RuntimeError("not configured")
+
+        def model(value):
+            text = Annotated[str, pydantic.AfterValidator(lambda text: (value, text + "!")[1])]
+            return pydantic.create_model("Text", text=(text, ...), __module__=__name__)
+
+        for mine, theirs, wanted in (
+            (Settings(), Settings(), "!"),
+            (Lazy(), Lazy(), "!"),
+            ({"a": [{1, 9}]}, {"a": [{9, 1}]}, "!"),
+            ({"a": [1]}, {"a": [2]}, "!!"),
+            (str.lower, str.upper, "!!"),
+            (re.compile("a"), re.compile("b"), "!!"),
+        ):
+            sent = model(mine)
+            self.assertEqual(received(taker(sent), sent(text=""), by=taker(model(theirs))).text, wanted)
+
     def test_a_post_keeps_which_fields_were_set(self):
         got = received(taker(Profile), Profile(phone=None), is_post=True, is_vouched=False)
         self.assertEqual(got.model_dump(exclude_unset=True), {"phone": None})
@@ -195,7 +218,18 @@ class Constraints(Case):
 
     def test_they_change_no_value(self):
         self.assertEqual(received(taker(Annotated[str, pydantic.StringConstraints(to_upper=True)]), "ab"), "ab")
-        self.assertEqual(received(taker(Annotated[list[int], pydantic.BeforeValidator(lambda x: x.pop() and x)]), [1]), [1])
+        self.assertEqual(received(taker(Annotated[list[int], pydantic.AfterValidator(lambda x: x.pop() and x)]), [1]), [1])
+
+    def test_a_converter_does_not_run(self):
+        def split(text, handler=None):
+            return text.split(",")
+
+        for kind in pydantic.BeforeValidator(split), pydantic.PlainValidator(split), pydantic.WrapValidator(split):
+            words = Annotated[list[str], kind, pydantic.Field(max_length=1)]
+            self.assertEqual(received(taker(words), ["a"]), ["a"])
+            self.assertEqual(received(taker(dict[str, words | None]), {"k": ["a"]}), {"k": ["a"]})
+            with self.assertRaisesRegex(hardtack.BadArguments, "at most 1"):
+                received(taker(words), ["a", "b"])
 
     def test_one_that_cannot_be_checked_is_named(self):
         with unittest.mock.patch.dict(sys.modules, email_validator=None), self.assertLogs("hardtack", "WARNING") as logs:

@@ -13,6 +13,8 @@ import hashlib
 import importlib
 import inspect
 import logging
+import re
+import types
 import typing
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -23,6 +25,8 @@ from .restorer import Snapshot
 log = logging.getLogger("hardtack")
 DIGEST_BYTES = 8
 _CONVERSIONS = ("to_lower", "to_upper", "strip_whitespace", "str_to_lower", "str_to_upper", "str_strip_whitespace")
+_CONVERTERS = ("BeforeValidator", "PlainValidator", "WrapValidator")
+_NAMED = type, types.FunctionType, types.BuiltinFunctionType, types.MethodDescriptorType
 _LIBRARIES = ("pydantic", "pydantic_core", "annotated_types")
 
 
@@ -46,18 +50,27 @@ def _is_of_library(value: Any) -> bool:
 def _text_of(value: Any, depth: int = 3) -> str:
     """Describes a validator, with the values that it was made with, in the same way in each process.
 
-    It prefers the source to the bytecode, which differs between the versions of Python.
+    It prefers the source to the bytecode, which differs between the versions of Python.  It asks an unknown object for
+    nothing, not even by isinstance(), because a lazy proxy would run code then.
     """
-    value = getattr(value, "__func__", value)
-    if isinstance(value, int | float | str | bytes | None):
+    kind = type(value)
+    if issubclass(kind, int | float | str | bytes | None):
         return repr(value)
-    if isinstance(value, functools.partial):
+    if kind is re.Pattern:
+        return repr((value.pattern, value.flags))
+    if kind in (list, tuple, set, frozenset, dict) and depth > 0:
+        items = [_text_of(item, depth - 1) + (_text_of(value[item], depth - 1) if kind is dict else "") for item in value]
+        return repr(items if kind in (list, tuple) else sorted(items))
+    if issubclass(kind, functools.partial):
         return " ".join(_text_of(part, depth) for part in (value.func, *value.args, *value.keywords.values()))
-    value = inspect.unwrap(value)
-    if _is_of_library(value):
+    inner = value.__func__ if kind is types.MethodType else inspect.getattr_static(value, "__wrapped__", None)
+    if inner is not None:
+        return _text_of(inner, depth)
+    named = value if issubclass(kind, _NAMED) else kind
+    if _is_of_library(named):
         return ""
-    if not inspect.isfunction(value) or depth == 0:
-        return str(getattr(value, "__qualname__", type(value).__qualname__))
+    if kind is not types.FunctionType or depth == 0:
+        return str(named.__qualname__)
     try:
         code = " ".join(inspect.getsource(value).split())
     except (OSError, SyntaxError):
@@ -132,13 +145,31 @@ class Notary:
         return made
 
 
+def _resolved(hint: Any) -> Any:
+    while type(hint).__name__ == "TypeAliasType" or isinstance(hint, typing.NewType):
+        hint = getattr(hint, "__supertype__", None) or hint.__value__
+    return hint
+
+
 def is_constrained(hint: Any) -> bool:
     """Returns whether a hint has a check of Pydantic that is not within a model."""
-    if type(hint).__name__ == "TypeAliasType" or isinstance(hint, typing.NewType):
-        return is_constrained(getattr(hint, "__supertype__", None) or hint.__value__)
+    hint = _resolved(hint)
     if typing.get_origin(hint) is not None:
         return any(map(is_constrained, typing.get_args(hint)))
     return _is_of_library(hint) and not models.is_model(hint)
+
+
+def _without_converters(hint: Any) -> Any:
+    """Leaves out the validators that expect raw input, because an argument has its type already."""
+    hint = _resolved(hint)
+    origin: Any = typing.get_origin(hint)
+    if origin is None or not is_constrained(hint):
+        return hint
+    args = tuple(_without_converters(arg) for arg in typing.get_args(hint) if type(arg).__name__ not in _CONVERTERS)
+    if origin is typing.Annotated and len(args) == 1:
+        return args[0]
+    origin = typing.Union if origin is types.UnionType else origin
+    return origin[args]
 
 
 class Constraint:
@@ -151,7 +182,8 @@ class Constraint:
     def _validate(self) -> Callable[[Any], Any] | None:
         """Pydantic may be missing, or lack a package that it needs for this hint."""
         try:
-            validate: Callable[[Any], Any] = importlib.import_module("pydantic").TypeAdapter(self._hint).validate_python
+            hint = _without_converters(self._hint)
+            validate: Callable[[Any], Any] = importlib.import_module("pydantic").TypeAdapter(hint).validate_python
         except Exception as error:  # noqa: BLE001
             warn_once(f"The constraint of the parameter {self._name} of {self._method} is not checked: {error}")
             return None
