@@ -386,6 +386,24 @@ item: Item = Item(1)
             body.replace("tip(self, cents: int", "tip(self, cents: float"),
         )
 
+    async def test_a_post_from_another_type_is_checked(self):
+        body = "def pay(self, cents: int) -> None: pass\ndef tip(self, cents: int) -> None: pass"
+        before = """
+class Cart(hardtack.Entity):
+    def plan(self) -> None:
+        self.post(self.node.entity(Order, "1").pay, 5, after=86400)
+        self.post(self.tip, 5, after=86400)
+    def tip(self, cents: int) -> None: pass
+host = hardtack.Node.host
+hardtack.Node.host = lambda node, cls: (host(node, Cart), host(node, cls))
+"""
+        await self.begin(body, "--entities-alone", before=before)
+        await self.expect("call cart/7 Plan", True)
+        refusal = "cart/7 has a post to Pay that stores cents as int64"
+        await self.upgrade(False, refusal, body.replace("int", "float", 1), before=before)
+        body = body.replace("tip(self, cents: int", "tip(self, cents: float")
+        await self.upgrade(True, "in the request of Tip", body, before=before)
+
     async def test_a_removed_field_cannot_return_after_a_migration(self):
         await self.begin("cents: int = 0\nnote: str = ''", "--entities-alone")
         await self.do(1, "self.cents, self.note = 5, 'kept'")
@@ -410,6 +428,42 @@ item: Item = Item(1)
         )
         self.assertNotIn("added", output)
         await self.upgrade(False, "the default of seat has changed", "seat: str = 'A1'")
+
+    async def test_strict_lets_a_rollback_with_the_same_fields_pass(self):
+        await self.begin("ids: set[int]", "--entities-alone", "--entities-changes", "strict")
+        await self.upgrade(True, "", "ids: list[int]")
+        await self.expect("rollback shop", True, "the list ids has become a set")
+
+    async def test_strict_lets_each_host_have_its_own_default(self):
+        body = "region: str = 'a'"
+        await self.begin(body, "--kv-directory", "data", "--kv-bootstrap", "--entities-changes", "strict")
+
+        class Order(hardtack.Entity, shards=4, version=1):
+            __module__, __qualname__ = "shop", "Order"
+            region: str = "b"
+
+            def do(self, code: str) -> str:
+                return ""
+
+            def show(self, name: str) -> str:
+                return ""
+
+        async def stored():
+            keys = await self.expect("kv ls hardtack/entity-form/", True)
+            return keys if "entity-form/order" in keys else None
+
+        first = await until(stored)
+        node = await self.node(peers=[self.parent.address], entities={"changes": "strict"})
+        with self.assertLogs("hardtack", "WARNING") as logs:
+            node.host(Order)
+            await until(lambda: "the default of region has changed" in str(logs.output))
+        self.assertNotIn("strict", str(logs.output))
+
+        async def is_recorded():
+            return await stored() != first
+
+        await until(is_recorded)
+        await self.upgrade(True, "", body + "\nadded: int = 0")
 
     async def test_the_setting_changes(self):
         await self.begin(

@@ -157,22 +157,24 @@ static void find_suspects(struct hte_review *review, uint64_t since)
         if (worst >= (since != 0 ? HTE_WARNED : HTE_MISREAD) &&
             (copy = hte_form_unpack(change.was->packed)) != NULL) {
             review->suspects[review->suspects_count++] = copy;
+            review->search.needs_senders |= hte_change_misreads_posts(&change);
         }
     }
 }
 
-/* Returns whether a subprocess returns after a crash.  Its defaults may differ
- * then, if the program computes them when it starts. */
-static bool is_restart(const struct hte_review *review)
+/* Returns whether the code is an upgrade of running code with the same fields.
+ * A start or a restart is none, because a program may compute its defaults. */
+static bool changes_notes(const struct hte_review *review)
 {
     const struct hte_type *type = review->type;
 
-    return !is_own(review) && type->isolation->offer == NULL &&
-           hte_form_resembles(review->form, type->form);
+    return !is_own(review) && type->isolation->offer != NULL &&
+           hte_form_resembles(review->form, type->form) &&
+           !hte_form_equals(review->form, type->changes->before);
 }
 
-/* Code that differs from the latest form only in its notes is new code, but
- * that difference is never worth more than a warning. */
+/* The latest form may have another host's defaults, so an upgrade is compared
+ * with those of this host. */
 static void compare(struct hte_review *review)
 {
     const struct hte_forms *forms = &review->type->changes->forms;
@@ -180,12 +182,15 @@ static void compare(struct hte_review *review)
     uint64_t since = hte_forms_revision(forms, next);
 
     review->compared = true;
+    if (!is_own(review) && hte_form_resembles(now, review->type->form)) {
+        now = review->type->form;
+    }
     if (now == NULL || next->version < now->version ||
         (review->now = hte_form_unpack(now->packed)) == NULL) {
         return;
     }
-    review->is_rollback =
-        since != 0 && (!hte_form_resembles(now, next) || is_restart(review));
+    review->is_rollback = since != 0 && (!hte_form_resembles(now, next) ||
+                                         !changes_notes(review));
     if (since == 0) {
         check_migration(review, now);
     }
@@ -314,8 +319,11 @@ void hte_review_adopt(struct hte_type *type,
     if (type->changes != NULL) {
         reset(&type->changes->own);
         set_refusal(type, "");
+        hte_form_free(type->changes->before);
+        type->changes->before = type->form;
+    } else {
+        hte_form_free(type->form);
     }
-    hte_form_free(type->form);
     type->form = form;
     hte_assigned_describe(type, form);
     if (form == NULL || !has_changes(type)) {
@@ -357,6 +365,7 @@ void hte_review_fini(struct hte_type *type)
         reset(&type->changes->own);
         reset(&type->changes->offered);
         hte_history_fini(type->changes);
+        hte_form_free(type->changes->before);
         free(type->changes);
     }
     hte_form_free(type->form);

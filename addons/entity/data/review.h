@@ -40,6 +40,10 @@ struct hte_search {
     uint64_t progress_ms; /* when a page or a migration last ended */
     uint64_t logged_ms;
     char after[HTE_NAME_MAX + 1];
+    /* The posts of the other hosted types must be read too.  `sender` is the
+     * one whose turn it is, or NULL during the type's own records. */
+    bool needs_senders;
+    const struct hte_type *sender;
     /* The migration has yet to succeed for one state.  `copy` is the state of
      * `after` if it is to be tried next, and `actor` tries it on this node. */
     bool needs_migration;
@@ -95,6 +99,7 @@ struct hte_changes {
     /* The review of the code that the node was started with, and of code that
      * is to replace it. */
     struct hte_review own, offered;
+    struct hte_form *before;       /* of the code that a rollback returns to */
     char refusal[HTE_REFUSAL_MAX]; /* the text of hte_type.refusal */
 };
 

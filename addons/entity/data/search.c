@@ -17,6 +17,11 @@
 /* The code is refused if its migration fails for so many states in a row. */
 #define FAILURES_MAX 10
 
+static const struct hte_type *type_read(const struct hte_review *review)
+{
+    return review->search.sender != NULL ? review->search.sender : review->type;
+}
+
 /* ---- refusals ------------------------------------------------------------ */
 
 static bool is_trial(const struct hte_review *review)
@@ -48,7 +53,7 @@ void hte_review_refuse(struct hte_review *review,
     if (id != NULL) {
         (void)snprintf(review->offender, sizeof(review->offender), "%s", id);
         (void)hti_utf8_format(line, sizeof(line), "%s/%s %s",
-                              review->type->name, id, text);
+                              type_read(review)->name, id, text);
         text = line;
     }
     if (hte_changes_are(review->type->manager, "warn")) {
@@ -100,25 +105,32 @@ static void check_post(struct visit *visit,
     const struct hte_type *type = visit->review->type;
     ht_reader reader = ht_reader_block(post->args.data, post->args.len);
     struct hti_pb_in in = hti_pb_open(ht_read_bytes(&reader));
+    bool is_own = visit->review->search.sender == NULL;
     ht_bytes request;
 
     if (post->releasing || ht_read_end(&reader) != HT_OK ||
         !hti_pb_len(&in, &request)) {
         return;
     }
-    if (post->to[0] == '\0' || hte_type_find(type->manager, post->to) == type) {
+    if (post->to[0] == '\0' ? is_own
+                            : hte_type_find(type->manager, post->to) == type) {
         hte_change_check_post(change, post->method, request, on_misread, visit);
     }
-    hte_change_check_post(change, post->otherwise, request, on_misread, visit);
+    if (is_own) {
+        hte_change_check_post(change, post->otherwise, request, on_misread,
+                              visit);
+    }
 }
 
 static void
 check_record(struct hte_review *review, const char *id, const Stored *stored)
 {
     struct visit visit = {review, id};
+    bool is_own = review->search.sender == NULL;
     char why[HTE_FINDING_MAX];
 
-    if (hte_stamp_is_below(hte_bytes(stored->state), review->dropped)) {
+    if (is_own &&
+        hte_stamp_is_below(hte_bytes(stored->state), review->dropped)) {
         (void)snprintf(why, sizeof(why),
                        "awaits the migration to version %u, which the new code "
                        "lacks; first run hardtack entities rewrite %s",
@@ -129,8 +141,10 @@ check_record(struct hte_review *review, const char *id, const Stored *stored)
         const struct hte_change change = {review->suspects[i], review->now,
                                           review->form};
 
-        hte_change_check_state(&change, hte_bytes(stored->state), on_misread,
-                               &visit);
+        if (is_own) {
+            hte_change_check_state(&change, hte_bytes(stored->state),
+                                   on_misread, &visit);
+        }
         for (size_t k = 0; k < stored->n_posts; k++) {
             check_post(&visit, &change, stored->posts[k]);
         }
@@ -149,7 +163,7 @@ static bool on_record(void *arg, const struct hte_scanned *found)
     }
     check_record(review, found->id, found->stored);
     state = hte_bytes(found->stored->state);
-    if (s->needs_migration && !s->rereads &&
+    if (s->needs_migration && !s->rereads && s->sender == NULL &&
         hte_form_must_migrate(review->form, state)) {
         hti_bytes_put(&s->copy, state.data, state.len);
     }
@@ -181,7 +195,7 @@ static void read_page(struct hte_review *review)
     const struct hte_search *s = &review->search;
 
     review->waits = true;
-    hte_scan(review->type,
+    hte_scan(type_read(review),
              &(struct hte_scan_spec){.after = s->after,
                                      .id = s->rereads ? review->offender : NULL,
                                      .limit = HTE_PAGE_MAX,
@@ -312,6 +326,23 @@ static bool needs_records(const struct hte_review *review)
                             review->dropped != 0 || s->needs_migration)));
 }
 
+/* A node can read only the types that it hosts. */
+static void turn_to_next_sender(struct hte_review *review)
+{
+    struct hte_search *s = &review->search;
+    const struct hte_type *next =
+        s->sender != NULL ? s->sender->hh.next : review->type->manager->types;
+
+    for (; next != NULL && s->at_end; next = next->hh.next) {
+        if (next != review->type && next->hosted && next->abilities.list &&
+            next->code == HTE_CODE_READY && next->health.state == HTE_USABLE) {
+            s->sender = next;
+            s->after[0] = '\0';
+            s->at_end = false;
+        }
+    }
+}
+
 bool hte_search_step(struct hte_review *review)
 {
     struct hte_search *s = &review->search;
@@ -320,6 +351,9 @@ bool hte_search_step(struct hte_review *review)
         (s->at_end || s->failures == FAILURES_MAX)) {
         s->needs_migration = false;
         hte_review_refuse(review, NULL, s->failure);
+    }
+    if (s->needs_senders && s->copy.len == 0) {
+        turn_to_next_sender(review);
     }
     if (!needs_records(review) || gives_up(review)) {
         return false;

@@ -246,6 +246,21 @@ static void list_methods(struct listing *l, const struct hte_change *c)
     }
 }
 
+static void note_misread(void *arg, enum hte_verdict verdict, const char *text)
+{
+    (void)text;
+    *(bool *)arg |= verdict == HTE_MISREAD;
+}
+
+bool hte_change_misreads_posts(const struct hte_change *change)
+{
+    bool misreads = false;
+
+    list_methods(&(struct listing){.fn = note_misread, .arg = &misreads},
+                 change);
+    return misreads;
+}
+
 /* A misspelt name would give the migration a default for every state. */
 static void list_taken(const struct listing *l, const struct hte_views *v)
 {

@@ -36,6 +36,8 @@ typedef void (*hte_finding_fn)(void *arg,
 void hte_change_list(const struct hte_change *change,
                      hte_finding_fn fn,
                      void *arg);
+/* Returns whether `next` could misread the request of a method. */
+bool hte_change_misreads_posts(const struct hte_change *change);
 /* These two functions call fn for each value that `next` would misread in a
  * packed state, and in the packed request of a post.  The text is the rest of a
  * sentence that begins with the entity's name. */
