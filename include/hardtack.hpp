@@ -1125,7 +1125,7 @@ inline std::optional<ht_received> receive(uint32_t timeout_ms = HT_INFINITE)
     return detail::receive(ht_current(), timeout_ms);
 }
 
-/** Owns the mailbox of the thread that has made it, as ht_attach() gives it.  It
+/** Owns the mailbox of the thread that has made it, as ht_attach() gives it. It
  * converts to `ht_actor *` for the C API, and must stay on that thread. */
 class mailbox
 {
