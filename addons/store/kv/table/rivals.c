@@ -84,6 +84,7 @@ static bool answer_after_read(const struct hts_table_rivals *rivals,
         free(late);
         return false;
     }
+    /* cppcheck-suppress memleak ; on_read() frees it */
     return true;
 }
 
