@@ -31,6 +31,9 @@ struct hti_attachment {
     int fd;
     unsigned epoch; /* the node's: see hti_rt_begin_epoch() */
     long thread_id;
+    /* It has the thread's deadlines and descriptors.  Unlike the actor's home,
+     * it does not change when the actor is stolen. */
+    struct hti_sched *sched;
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -110,6 +113,15 @@ static void serve(struct hti_attachment *at, ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_of(a);
 
+    /* The end removes the descriptors, which only their own loop may do.  The
+     * actor may have been queued elsewhere before the first was watched. */
+    if (a->watches != NULL) {
+        hti_set_home(a, at->sched->index);
+        if (hti_thread.sched != at->sched) {
+            in->idle = false;
+            return;
+        }
+    }
     hti_actor_obey(a);
     if (!a->has_inbox) {
         part(at, in);
@@ -173,7 +185,7 @@ static ht_actor *go_inside(struct hti_attachment *at)
     at->outer = hti_thread;
     hti_thread.node = NULL;
     hti_thread.lost = a->node;
-    hti_thread.sched = &a->node->scheds[a->home];
+    hti_thread.sched = at->sched;
     hti_thread.in_turn = false;
     hti_thread.actor = a;
     a->state = at->handle.state;
@@ -392,6 +404,7 @@ static ht_err on_init(ht_actor *self, void *arg)
 
     (void)snprintf(label, sizeof(label), "thread %ld", at->thread_id);
     (void)ht_set_label(self, label);
+    at->sched = hti_thread.sched;
     at->handle.node = self->node;
     at->handle.self_pid = self->self_pid;
     at->handle.behavior = self->behavior;

@@ -11,7 +11,7 @@
  * to that loop, and returns when it has to share the loop with other actors. */
 #include <assert.h>
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/mailbox/inbox.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/handoff.h"
 #include "base/data/table.h"
@@ -59,6 +59,14 @@ static ht_err host_watch(struct hti_watch *w, unsigned sched, int events)
                              &w->host_watch);
 }
 
+/* An attached thread changes its watches while its actor may be in a run queue,
+ * which counts the actors that are pinned. */
+static bool stays_pinned(const ht_actor *self)
+{
+    return self->settled ||
+           (self->has_inbox && hti_inbox_of(self)->attachment != NULL);
+}
+
 static void watch_remove(ht_actor *self, struct hti_watch *w)
 {
     ht_node *node = w->node;
@@ -67,7 +75,7 @@ static void watch_remove(ht_actor *self, struct hti_watch *w)
     (void)node->host->watch(node->host_arg, home, w->fd, 0, NULL,
                             &w->host_watch);
     HASH_DEL(self->watches, w);
-    if (self->watches == NULL && !self->settled) {
+    if (self->watches == NULL && !stays_pinned(self)) {
         atomic_store_explicit(&self->pinned, false, memory_order_relaxed);
     }
     if (w->queued) {
@@ -199,7 +207,7 @@ static unsigned best_sched(const ht_actor *self,
                            struct hti_watch *w,
                            const struct hti_sched *here)
 {
-    if (self->settled || HASH_COUNT(self->watches) != 1) {
+    if (stays_pinned(self) || HASH_COUNT(self->watches) != 1) {
         return here->index;
     }
     w->crowded =
