@@ -501,7 +501,9 @@ static bool try_sleep(struct hti_loop *loop)
 
 static void loop_sleep(struct hti_loop *loop, uint64_t deadline_ns)
 {
-    if (!try_sleep(loop)) {
+    /* hti_loop_end() may have woken the loop just before the last round, which
+     * has then used up that wake. */
+    if (atomic_load(&loop->exit) || !try_sleep(loop)) {
         /* Handle descriptors here too, so that frequent wakes cannot prevent
          * reading. */
         poll_descriptors(loop);
@@ -630,9 +632,8 @@ static void serve_links(struct hti_loop *loop)
 
     loop->now_ms = hti_clock_ns() / 1000000u;
     poll_descriptors(loop);
-    /* hti_loop_end() may have woken the loop before this round began. */
     if (loop_round(loop, 0, &deadline_ns) == DONE &&
-        !atomic_load(&loop->exit) && atomic_load(&loop->threads->is_full)) {
+        atomic_load(&loop->threads->is_full)) {
         loop_sleep(loop, deadline_ns);
     }
 }
