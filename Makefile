@@ -48,13 +48,13 @@ all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS)
 installed: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
-INSTALL = PREFIX=$(PREFIX) LIBDIR=$(LIBDIR) VERSION=$(VERSION) SOVER=$(SOVER) BUILD=$(BUILD) FETCHED=$(FETCHED) IPSEC_MB=$(IPSEC_MB) scripts/install
+RUN_INSTALL = PREFIX=$(PREFIX) LIBDIR=$(LIBDIR) VERSION=$(VERSION) SOVER=$(SOVER) BUILD=$(BUILD) FETCHED=$(FETCHED) IPSEC_MB=$(IPSEC_MB) scripts/install
 
 install: installed ## building: install the last build into DESTDIR/PREFIX
-	$(Q)$(INSTALL)
+	$(Q)$(RUN_INSTALL)
 
 install-core: $(LIB_A) $(LIB_SO) ## building: build and install only libhardtack, which needs none of the add-ons' libraries
-	$(Q)$(INSTALL) --core
+	$(Q)$(RUN_INSTALL) --core
 
 clean: ## building: remove build/
 	$(Q)rm -rf build
