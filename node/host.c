@@ -22,7 +22,9 @@ static void stay_loaded(void)
     if (dladdr(&once, &info) != 0 &&
         dlopen(info.dli_fname, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE) ==
             NULL) {
-        (void)dlerror(); /* It is the program itself. */
+        /* dlopen() fails if our code is in the program, which is never
+         * unloaded.  The host must not find that error in dlerror(). */
+        (void)dlerror();
     }
 }
 

@@ -120,7 +120,7 @@ struct hti_server {
     _Atomic uint64_t linger_until_ns;
     _Atomic bool stopped_listening; /* the listeners are closed */
     _Atomic bool closing;           /* no new connections or dials */
-    /* Who runs a single-threaded node: see wait.c. */
+    /* The next three fields say who runs a single-threaded node (wait.c). */
     pthread_mutex_t poll_lock;
     _Atomic pid_t process;         /* that has started or last polled it */
     _Atomic long driver;           /* the id of the thread; 0: there is none */

@@ -31,7 +31,8 @@ static bool is_single(const struct hti_server *server)
            !hti_server_is_simulated(server);
 }
 
-/* It is cached, because a driver asks at each poll.  A fork changes it. */
+/* Returns the kernel's id of this thread.  The id is cached, because a driver
+ * needs it at each poll, and is read again after a fork. */
 static long thread_id(void)
 {
     static _Thread_local struct {

@@ -428,7 +428,8 @@ static void hear_other(struct victim *v, struct hts_wire *wire)
         wire->u.read.round = near(v, v->round);
         break;
     case HTI_WIRE_PROBE:
-        /* It is rare, because a member that lacks the entry falls silent. */
+        /* A probe seldom names an entry, because a member that lacks the entry
+         * falls silent. */
         wire->u.probe.index = chance(v, 20) ? some_index(v) : 0;
         break;
     case HTI_WIRE_PIECE_ACK:
