@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.18)
 project(calculator C CXX)
 set(CMAKE_CXX_STANDARD 17)
 
-find_package(hardtack 0.3 REQUIRED)
+find_package(hardtack REQUIRED)
 
 add_executable(calculator calculator.cc)
 hardtack_protos(calculator calculator.proto)
