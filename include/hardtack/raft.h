@@ -227,12 +227,12 @@ HT_API const char *ht_raft_group(const ht_raft *raft);
 /* ---- commands and reads ------------------------------------------------- */
 
 /**
- * Receives the outcome of ht_raft_propose().  It runs in the actor of the Raft
- * member that proposed the command.  err is one of these values:
+ * Receives the outcome of ht_raft_propose(), in the member's actor.  err is:
  *
  *   HT_OK          The command was committed and applied as log entry `index`.
  *                  result is valid until this callback returns.
  *   HT_ECANCELLED  The command was not applied, and never will be.
+ *   HT_ENOSPC      The same, because no majority has room on its disks.
  *   HT_EUNKNOWN    The command may have been applied.  This member cannot tell,
  *                  because its disk is full, or a snapshot replaced the entry.
  *   HT_ECLOSED     The member has stopped.  The command may still be applied.
