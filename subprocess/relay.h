@@ -113,7 +113,8 @@ void hti_relay_fall_back(struct hti_relay *relay);
 /* Works like hti_relay_promote(), but ops->broken() also follows if an actor
  * cannot be saved, or has no place in the new process. */
 void hti_relay_promote_strictly(struct hti_relay *relay);
-/* Lets the add-ons check a process that is ready, but never promotes it.
+/* Makes a process that has not begun to run a trial, whose messages are
+ * refused.  hti_relay_promote() then only lets the add-ons check it, and
  * ops->passed() follows when they have agreed. */
 void hti_relay_try(struct hti_relay *relay);
 /* Retires a process without a successor, so that ops->drained() will be called.

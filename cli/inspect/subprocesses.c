@@ -555,8 +555,8 @@ static const ht_setting upgrade_options[] = {
     {.name = "check",
      CLI_OPTION(BOOL, subprocesses, check),
      .help = "Only print the warnings and refusals that the new code would get "
-             "for its stored types.  The code is started and ended, and gets "
-             "no message."},
+             "for its stored types.  The code is started and ended, and can "
+             "neither get nor send a message."},
     {.name = NULL}};
 
 #define COMMON .check = check_name, .in = &given, .timeout_ms = 5000, .most = 1

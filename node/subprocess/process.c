@@ -568,6 +568,11 @@ static ht_err spawn(struct hti_process *process)
                               strerror(errno));
     }
     err = attach(process, hti_fd_mark(link[0]));
+    /* The present code may be restarted during a trial. */
+    if (err == HT_OK && process->of->change.kind == HTI_CHANGE_TRIAL &&
+        process->version != process->of->present) {
+        hti_relay_try(process->relay);
+    }
     if (err == HT_OK) {
         err =
             hti_spawn(process->version->spec, &process->version->code, link[1],

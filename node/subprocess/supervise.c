@@ -193,9 +193,6 @@ static void promote_if_ready(struct hti_process *process)
         process->state = HTI_PROCESS_AWAITS_PROMOTION;
         if (process->of->change.kind == HTI_CHANGE_ROLLBACK) {
             hti_relay_fall_back(process->relay);
-        } else if (process->of->change.kind == HTI_CHANGE_TRIAL &&
-                   process == process->of->candidate) {
-            hti_relay_try(process->relay);
         } else if (process->of->change.is_strict &&
                    process == process->of->candidate) {
             hti_relay_promote_strictly(process->relay);

@@ -112,7 +112,6 @@ void hti_relay_promote_strictly(struct hti_relay *relay)
 void hti_relay_try(struct hti_relay *relay)
 {
     relay->is_trial = true;
-    hti_relay_promote(relay);
 }
 
 void hti_relay_retire(struct hti_relay *relay)

@@ -110,7 +110,7 @@ struct hti_relay {
 
     /* (relay) */
     enum hti_relay_phase phase;
-    bool said_ready, told_broken, told_passed;
+    bool said_ready, told_broken, told_passed, told_refusal;
     uint32_t level; /* its HTI_RECORDS_LEVEL, once it is ready */
     uint64_t retired_ms;
     uint32_t last_generation;

@@ -44,6 +44,26 @@ def from_cents(self, cents: int = 0) -> None:
     self.runs += 1
     self.user += self.id
 """
+# A call to a type that the process hosts would make it ready, so it hosts the type after its writes.
+WRITING_START = """
+class Caller(hardtack.Entity, name="order"):
+    def do(self, code: str) -> str: ...
+host = hardtack.Node.host
+hardtack.Node.host = lambda node, cls: None
+serve_node = hardtack.Node.serve
+async def start(node):
+    order = node.entity(Caller, "1", timeout=60)
+    await order.do.cast("self.a += 2")
+    for write in order.do("self.a += 4"), node.store.put("started", "yes"):
+        try:
+            await write
+        except hardtack.Denied as error:
+            with open("errors", "a") as file:
+                print(error, file=file)
+    host(node, Order)
+    await serve_node(node)
+hardtack.Node.serve = start
+"""
 
 
 def item(fields):
@@ -217,6 +237,22 @@ def f(self, old: int): open("migrated", "w")
         await self.shows(1, "old", "0")
         # Neither the version nor the form of the checked code was stored.
         self.assertNotIn("warning", await self.upgrade(True, "", body + "\nc: int = 0"))
+
+    async def test_the_start_code_of_a_check_changes_nothing(self):
+        await self.begin("a: int = 0")
+        await self.do(1, "self.a = 1")
+        before = await self.expect("entities export order --raw", True)
+        self.write("a: float = 0", before=WRITING_START)
+        refusal = "--check refuses the calls and casts of the new code"
+        output = await self.expect("upgrade shop --check", False, "order/1 stores a as int64", refusal)
+        self.assertEqual(output.count(refusal), 1, output)
+        self.assertEqual((self.parent.work / "errors").read_text().count(refusal), 2)
+        self.assertEqual(await self.expect("entities export order --raw", True), before)
+        await self.expect("kv get started", False)
+        # A real upgrade runs the same code.
+        await self.upgrade(True, "", "a: int = 0", before=WRITING_START)
+        await self.shows(1, "a", "7")
+        await self.expect("kv get started", True, "yes")
 
     async def test_the_check_reads_until_it_is_decided(self):
         await self.begin("user: str = ''\ntip: int = 0", "--entities-alone")
