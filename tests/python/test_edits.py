@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes a random class, stores random values, and edits the class at random.  Then each value must read as before, or
-the check of a changed type must have named the edited field.
+the check of a changed type must have named the edited field.  That also holds for an entity that has stored nothing.
 
 For a longer run, set EDITS_EXAMPLES to at most 1000, and EDITS_SEED to any number.
 """
@@ -21,6 +21,7 @@ import uuid
 
 import hardtack
 import hardtack.blocking
+from hardtack.actors import shape_of
 from support import PATIENCE, address, folder, settings
 
 try:
@@ -124,6 +125,7 @@ class Dice:
         self.draw, self.names = data.draw, (f"f{n}" for n in itertools.count())
         self.random = data.draw(st.randoms(use_true_random=True))  # Hypothesis itself would favour the first choices.
         self.choose = self.random.choice
+        self.has_made_list = False
 
     def type(self, depth):
         kind = self.choose(["scalar", "scalar", "enum", *([*SEQUENCES, *RECORDS, "dict", "pair", "optional"] if depth else [])])
@@ -162,7 +164,9 @@ class Dice:
             self.with_default(field)
         else:
             type = self.choose(list(within(field.type)))
-            vars(type).update(vars(self.other_type(copy.deepcopy(type))))
+            other = self.other_type(copy.deepcopy(type))
+            self.has_made_list = other.kind in SEQUENCES and type.kind not in SEQUENCES
+            vars(type).update(vars(other))
             hypothesis.assume(all(map(has_plain_keys, within(field.type))))
             if field.default:
                 self.with_default(field)
@@ -191,6 +195,7 @@ class Release:
 
     def __init__(self, name, root):
         self.classes = {}  # by the id of a Type
+        self.computed = set()  # the names of the fields whose default_factory is no literal
         members = {"__annotations__": {field.name: self.hint(field.type) for field in root.parts} | {"filled": bool}}
         members |= {field.name: self.value(field.type, field.default[0]) for field in root.parts if field.default}
 
@@ -229,7 +234,15 @@ class Release:
         if not isinstance(value, list | set | dict):
             return {"default": value}
         literal = eval(f"lambda: {value!r}") if re.fullmatch(r"[^<(]*", repr(value)) and "inf" not in repr(value) else None
+        if literal is None:
+            self.computed.add(field.name)
         return {"default_factory": literal or value.copy}
+
+    def blank(self):
+        """Returns an entity that has stored nothing."""
+        entity = object.__new__(self.entity)
+        shape_of(self.entity).load(entity, b"")
+        return entity
 
     def value(self, type, plain):
         if type.kind in SCALARS or plain is None:
@@ -246,6 +259,17 @@ class Release:
         if type.kind == "optional":
             return self.value(type.parts[0], plain)
         return plain.__class__(self.value(type.parts[0], item) for item in plain)
+
+
+def plain_of(value):
+    """Turns a loaded value into one like those of values()."""
+    if isinstance(value, enum.Enum):
+        return Member(value.name)
+    if dataclasses.is_dataclass(value) or isinstance(value, pydantic.BaseModel | hardtack.Entity):
+        return Namespace({name: plain_of(item) for name, item in vars(value).items() if not name.startswith("_")})
+    if isinstance(value, dict):
+        return {key: plain_of(item) for key, item in value.items()}
+    return type(value)(map(plain_of, value)) if isinstance(value, list | tuple | set) else value
 
 
 def is_as_before(old, new):
@@ -300,6 +324,9 @@ class Edits(unittest.TestCase):
             self.old.entity(old.entity, id, timeout=PATIENCE).fill()
         self.assertTrue(self.reads_as_before(old.entity, rows), "the class does not read its own values")
         is_same = self.reads_as_before(new.entity, rows)
+        # A list of nothing is empty, and the check cannot know what a computed default is.
+        if not dice.has_made_list and edited not in old.computed | new.computed:
+            is_same = is_same and is_as_before(plain_of(old.blank()), new.blank())
         self.counts[is_same] += 1
         if not is_same:
             self.assertTrue(wait_until(lambda: list(self.new.store.entries(f"hardtack/entity-form/{name}/"))))

@@ -379,7 +379,9 @@ item: Item = Item(1)
         changes = {
             "the default of control has": ("control: int = 0", "control: int = 9"),
             "the default of to has": ("to: list[str] = []", "to: list[str] = ['a']"),
-            "the field tip can no longer be None": ("tip: int | None", "tip: int"),
+            "the default of fee has": ("fee: int", "fee: int | None"),
+            "the default of rate has": ("rate: float = -0.0", "rate: float"),
+            "the default of sum has": ("sum: Decimal = Decimal('0.00')", "sum: Decimal"),
             "the list ids has become a set": ("ids: list[int]", "ids: set[int]"),
             "the default of tags has": tuple(
                 f"tags: list[int] = dataclasses.field(default_factory=lambda: [{n}])"
@@ -402,6 +404,52 @@ item: Item = Item(1)
         for text in changes:
             self.assertIn(text, output)
         self.assertEqual(output.count("warning"), len(changes) + 1, output)
+
+    async def test_a_set_is_refused_if_a_list_is_stored(self):
+        await self.begin("a: list[int]\nb: list[int]", "--entities-alone")
+        await self.do(1, "self.a = [2, 1, 2]")
+        await self.upgrade(False, "order/1 stores a as a list", "a: set[int]\nb: list[int]")
+        await self.upgrade(True, "the list b has become a set", "a: list[int]\nb: set[int]")
+        await self.do(1, "self.b = {1, 2}")
+        self.assertNotIn("warning", await self.upgrade(True, "", "a: list[int]\nb: set[int]\nc: int = 0"))
+
+    async def test_a_field_that_loses_none_is_refused_if_one_is_stored(self):
+        body, before = "a: int | None = None\nb: int | None = 5\nitem: Item | None = None", item("count: int")
+        await self.begin("n: int = 0", "--entities-alone", before=before)
+        await self.do(1, "self.n = 1")
+        await self.upgrade(True, "", body, before=before)
+        await self.do(2, "self.a, self.b, self.item = 0, None, Item(0)")
+        self.write("a: int = 0\nb: int = 5\nitem: Item", before=before)
+        # The first state is older than the fields, so it has their defaults.
+        refusals = "order/1 stores a as None", "order/1 stores item as None", "order/2 stores b as None"
+        await self.expect("upgrade shop --check", False, *refusals)
+        await self.do(1, "self.a, self.item = 0, Item(0)")
+        migration = "\n@hardtack.migration(to=2)\ndef f(self, b: int | None = 5): self.b = -1 if b is None else b"
+        body = "a: int = 0\nb: int = 5\nitem: Item" + migration
+        await self.upgrade(True, "the field a can no longer be None", body, before=before, version=2)
+        await self.shows(2, "b", "-1")
+
+    async def test_a_host_that_starts_with_a_set_for_a_list_is_refused(self):
+        await self.begin("ids: list[int]")
+        await self.do(1, "self.ids = [2, 1]")
+
+        class Order(hardtack.Entity, shards=4, version=1):
+            __module__, __qualname__ = "shop", "Order"
+            ids: set[int]
+
+            def do(self, code: str) -> str:
+                return ""
+
+            def show(self, name: str) -> str:
+                return ""
+
+        async def is_recorded():
+            return "entity-form/order" in await self.expect("kv ls hardtack/entity-form/", True)
+
+        await until(is_recorded)
+        with self.assertLogs("hardtack", "WARNING") as logs:
+            self.client.host(Order)
+            await until(lambda: "order/1 stores ids as a list" in str(logs.output))
 
     async def test_the_arguments_of_a_stored_post_are_checked(self):
         body = "def pay(self, cents: int) -> None: pass\ndef tip(self, cents: int) -> None: pass"
@@ -439,6 +487,23 @@ hardtack.Node.host = lambda node, cls: (host(node, Cart), host(node, cls))
         await self.upgrade(False, refusal, body.replace("int", "float", 1), before=before)
         body = body.replace("tip(self, cents: int", "tip(self, cents: float")
         await self.upgrade(True, "in the request of Tip", body, before=before)
+
+    async def test_a_post_from_a_type_of_another_node_is_checked(self):
+        body = "def pay(self, cents: int) -> None: pass\ndef tip(self, cents: int) -> None: pass"
+        await self.begin(body)
+
+        class Order(hardtack.Entity):
+            def pay(self, cents: int) -> None: ...
+
+        class Cart(hardtack.Entity, shards=1):
+            def plan(self) -> None:
+                self.post(self.node.entity(Order, "1").pay, 5, after=86400)
+
+        self.client.host(Cart)
+        await self.client.entity(Cart, "7", timeout=PATIENCE).plan()
+        await self.expect("entities posts cart", True, "Pay")
+        await self.upgrade(False, "cart/7 has a post to Pay that stores cents as int64", body.replace("int", "float", 1))
+        await self.upgrade(True, "in the request of Tip", body.replace("tip(self, cents: int", "tip(self, cents: float"))
 
     async def test_a_removed_field_cannot_return_after_a_migration(self):
         await self.begin("cents: int = 0\nnote: str = ''", "--entities-alone")

@@ -8,7 +8,7 @@
  *              that code after other code, so the revisions give the order.
  *   rewritten  The version of the last migration that was finished, as text.
  *
- * The hash leaves out the notes.  A default may differ in each process, and
+ * The hash leaves out the defaults.  A default may differ in each process, and
  * such forms must not push the earlier releases out of the history.  A form
  * without notes has a key of its own, because a host of release 0.4.0
  * recognises its code only by those bytes. */
@@ -40,18 +40,27 @@ static struct hte_kept_form *find_entry(struct hte_forms *forms,
     return NULL;
 }
 
+/* A form without notes also resembles code that has made a list a set, so it
+ * does not count if the notes of the same fields tell otherwise. */
 uint64_t hte_forms_revision(const struct hte_forms *forms,
                             const struct hte_form *form)
 {
     uint64_t revision = 0;
+    bool has_same = false, has_other = false;
 
     for (size_t i = 0; i < forms->count; i++) {
-        if (hte_form_resembles(forms->all[i].form, form) &&
-            forms->all[i].revision > revision) {
-            revision = forms->all[i].revision;
+        const struct hte_form *kept = forms->all[i].form;
+
+        if (hte_form_resembles(kept, form)) {
+            revision = forms->all[i].revision > revision
+                           ? forms->all[i].revision
+                           : revision;
+            has_same |= kept->notes != NULL;
+        } else {
+            has_other |= hti_bytes_equal(kept->plain, form->plain);
         }
     }
-    return revision;
+    return has_other && !has_same ? 0 : revision;
 }
 
 const struct hte_form *hte_forms_last(const struct hte_forms *forms)
@@ -122,7 +131,7 @@ static char *form_key(char key[HTE_KEY_MAX],
 
     (void)snprintf(
         hash, sizeof(hash), "%016" PRIx64,
-        hti_hash_alike(form->plain.data, form->plain.len, form->notes != NULL));
+        hti_hash_alike(form->plain.data, form->plain.len, form->traits));
     return key_of(key, type, hash);
 }
 

@@ -164,13 +164,12 @@ static void find_suspects(struct hte_review *review, uint64_t since)
 
 /* Returns whether the code is an upgrade of running code with the same fields.
  * A start or a restart is none, because a program may compute its defaults. */
-static bool changes_notes(const struct hte_review *review)
+static bool changes_defaults(const struct hte_review *review)
 {
     const struct hte_type *type = review->type;
 
     return !is_own(review) && type->isolation->offer != NULL &&
-           hte_form_resembles(review->form, type->form) &&
-           !hte_form_equals(review->form, type->changes->before);
+           hte_form_resembles(review->form, type->form);
 }
 
 /* The latest form may have another host's defaults, so an upgrade is compared
@@ -190,7 +189,7 @@ static void compare(struct hte_review *review)
         return;
     }
     review->is_rollback = since != 0 && (!hte_form_resembles(now, next) ||
-                                         !changes_notes(review));
+                                         !changes_defaults(review));
     if (since == 0) {
         check_migration(review, now);
     }
@@ -319,11 +318,8 @@ void hte_review_adopt(struct hte_type *type,
     if (type->changes != NULL) {
         reset(&type->changes->own);
         set_refusal(type, "");
-        hte_form_free(type->changes->before);
-        type->changes->before = type->form;
-    } else {
-        hte_form_free(type->form);
     }
+    hte_form_free(type->form);
     type->form = form;
     hte_assigned_describe(type, form);
     if (form == NULL || !has_changes(type)) {
@@ -365,7 +361,6 @@ void hte_review_fini(struct hte_type *type)
         reset(&type->changes->own);
         reset(&type->changes->offered);
         hte_history_fini(type->changes);
-        hte_form_free(type->changes->before);
         free(type->changes);
     }
     hte_form_free(type->form);

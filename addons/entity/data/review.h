@@ -40,7 +40,7 @@ struct hte_search {
     uint64_t progress_ms; /* when a page or a migration last ended */
     uint64_t logged_ms;
     char after[HTE_NAME_MAX + 1];
-    /* The posts of the other hosted types must be read too.  `sender` is the
+    /* The posts of the other types must be read too.  `sender` is the
      * one whose turn it is, or NULL during the type's own records. */
     bool needs_senders;
     const struct hte_type *sender;
@@ -99,7 +99,6 @@ struct hte_changes {
     /* The review of the code that the node was started with, and of code that
      * is to replace it. */
     struct hte_review own, offered;
-    struct hte_form *before;       /* of the code that a rollback returns to */
     char refusal[HTE_REFUSAL_MAX]; /* the text of hte_type.refusal */
 };
 

@@ -190,10 +190,65 @@ static void on_page(void *arg, const struct hte_scan_end *end)
     note_progress(review);
 }
 
+static bool is_readable_here(const struct hte_type *type)
+{
+    return type->hosted && type->abilities.list &&
+           type->code == HTE_CODE_READY && type->health.state == HTE_USABLE;
+}
+
+/* A sender is left out if its hosts cannot or may not list its records. */
+static void on_far_page(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct hte_review *review = arg;
+    ht_reader reader = ht_reader_reply(reply);
+    Hardtack__Entity__ScanReply *page = (void *)ht_read_message(
+        &reader, &hardtack__entity__scan_reply__descriptor);
+    struct hte_scan_end end = {.err = reply->err, .last = ""};
+
+    (void)self;
+    for (size_t i = 0; page != NULL && i < page->n_entries; i++) {
+        const Hardtack__Entity__Entry *entry = page->entries[i];
+        Stored *stored = hardtack__hub__record__unpack(NULL, entry->data.len,
+                                                       entry->data.data);
+
+        (void)on_record(
+            review, &(struct hte_scanned){.id = entry->id, .stored = stored});
+        hardtack__hub__record__free_unpacked(stored, NULL);
+    }
+    if (page != NULL) {
+        end =
+            (struct hte_scan_end){HT_OK, page->last, page->more, page->scanned};
+    } else if (end.err == HT_EFAILED || end.err == HT_EDENIED ||
+               TAILQ_EMPTY(&type_read(review)->members)) {
+        end.err = HT_OK;
+    }
+    on_page(review, &end);
+    hardtack__entity__scan_reply__free_unpacked(page, NULL);
+}
+
+/* This node's service passes the request on to a host of the sender. */
+static void read_far_page(struct hte_review *review)
+{
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    struct hte_manager *manager = review->type->manager;
+
+    request.type = hte_lend(review->search.sender->name);
+    request.after = review->search.after;
+    request.limit = HTE_PAGE_MAX;
+    request.raw = true;
+    review->waits = hte_data_call(manager, ht_node_name(manager->node), "Scan",
+                                  &request.base, on_far_page, review) == HT_OK;
+}
+
 static void read_page(struct hte_review *review)
 {
     const struct hte_search *s = &review->search;
 
+    if (s->sender != NULL && !is_readable_here(s->sender)) {
+        read_far_page(review);
+        return;
+    }
     review->waits = true;
     hte_scan(type_read(review),
              &(struct hte_scan_spec){.after = s->after,
@@ -326,7 +381,7 @@ static bool needs_records(const struct hte_review *review)
                             review->dropped != 0 || s->needs_migration)));
 }
 
-/* A node can read only the types that it hosts. */
+/* Only a host of a type has its storage, so a type without one is left out. */
 static void turn_to_next_sender(struct hte_review *review)
 {
     struct hte_search *s = &review->search;
@@ -334,8 +389,8 @@ static void turn_to_next_sender(struct hte_review *review)
         s->sender != NULL ? s->sender->hh.next : review->type->manager->types;
 
     for (; next != NULL && s->at_end; next = next->hh.next) {
-        if (next != review->type && next->hosted && next->abilities.list &&
-            next->code == HTE_CODE_READY && next->health.state == HTE_USABLE) {
+        if (next != review->type &&
+            (is_readable_here(next) || !TAILQ_EMPTY(&next->members))) {
             s->sender = next;
             s->after[0] = '\0';
             s->at_end = false;

@@ -10,8 +10,6 @@
 #include "typed/describe.h"
 
 #define PAIRS_MAX 1024
-/* With this suffix, Python notes that a list with a default is empty. */
-#define MARKER "_is_empty"
 
 struct listing {
     hte_finding_fn fn;
@@ -93,23 +91,8 @@ static bool is_marker(const Field *field)
 {
     size_t len = strlen(field->name);
 
-    return field->number >= HTE_FIRST_HASHED && len > strlen(MARKER) &&
-           strcmp(field->name + len - strlen(MARKER), MARKER) == 0;
-}
-
-static bool has_marker(const Message *message, const Field *field)
-{
-    size_t len = strlen(field->name);
-
-    for (size_t i = 0; i < message->n_fields; i++) {
-        const char *name = message->fields[i]->name;
-
-        if (strncmp(name, field->name, len) == 0 &&
-            strcmp(name + len, MARKER) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return field->number >= HTE_FIRST_HASHED && len > strlen(HTE_MARKER) &&
+           strcmp(field->name + len - strlen(HTE_MARKER), HTE_MARKER) == 0;
 }
 
 /* A default is the value of each stored message that lacks the field, and an
@@ -122,24 +105,21 @@ static void list_traits(const struct listing *l,
 {
     const Hardtack__Hub__Note *a = hte_form_note(v->was.form, was),
                               *b = hte_form_note(v->next.form, next);
-    uint32_t before = a != NULL && b != NULL ? a->traits : 0,
-             after = a != NULL && b != NULL ? b->traits : 0;
     bool differ = a != NULL && b != NULL
-                      ? a->default_hash != b->default_hash
-                      : !has_marker(v->was.message, was) &&
-                            has_marker(v->next.message, next);
+                      ? a->default_hash != b->default_hash &&
+                            ((a->traits | b->traits) & HTI_TRAIT_VARIES) == 0
+                      : hte_marker_of(v->was.message, was) == NULL &&
+                            hte_marker_of(v->next.message, next) != NULL;
 
-    if ((before & ~after & HTI_TRAIT_NULLABLE) != 0) {
-        find(l, HTE_WARNED, "the field %s%s can no longer be None", v->path,
+    if (hte_newly_lacks_none(v, was)) {
+        find(l, HTE_MISREAD, "the field %s%s can no longer be None", v->path,
              was->name);
-    } else if (differ && !was->required &&
-               ((before | after) & HTI_TRAIT_VARIES) == 0 &&
-               (before & after & HTI_TRAIT_NO_DEFAULT) == 0) {
+    } else if (differ && !was->required) {
         find(l, HTE_WARNED, "the default of %s%s has changed", v->path,
              was->name);
     }
-    if (was->repeated && (~before & after & HTI_TRAIT_SET) != 0) {
-        find(l, HTE_WARNED, "the list %s%s has become a set", v->path,
+    if (hte_newly_is_set(v, was)) {
+        find(l, HTE_MISREAD, "the list %s%s has become a set", v->path,
              was->name);
     }
 }

@@ -170,7 +170,8 @@ bool hte_form_equals(const struct hte_form *a, const struct hte_form *b)
 
 bool hte_form_resembles(const struct hte_form *a, const struct hte_form *b)
 {
-    return a != NULL && b != NULL && hti_bytes_equal(a->plain, b->plain);
+    return a != NULL && b != NULL && hti_bytes_equal(a->plain, b->plain) &&
+           (a->notes == NULL || b->notes == NULL || a->traits == b->traits);
 }
 
 /* Removes the last field of a message if it has this number, and returns its
@@ -211,6 +212,13 @@ static bool fill(struct hte_form *form, ht_bytes packed)
                              form->packed.data != NULL ? packed.len : 0};
     (void)cut_last(&form->plain, NOTES_FIELD);
     form->notes = is->notes;
+    form->traits = is->notes != NULL;
+    for (size_t i = 0; is->notes != NULL && i < is->notes->n_fields; i++) {
+        uint8_t bits = (uint8_t)(is->notes->fields[i]->traits &
+                                 (HTI_TRAIT_NULLABLE | HTI_TRAIT_SET));
+
+        form->traits = hti_hash_alike(&bits, 1, form->traits);
+    }
     form->types = (ht_bytes){is->types.data, is->types.len};
     form->description = hardtack__admin__description__unpack(
         allocator, is->types.len, is->types.data);

@@ -22,7 +22,9 @@ struct hte_form {
     ht_bytes packed; /* the whole form, as a hardtack.hub.Form */
     ht_bytes plain;  /* the beginning of that, without the notes */
     const Hardtack__Hub__Notes *notes; /* NULL if release 0.4.0 has made it */
-    ht_bytes types;                    /* the description, packed */
+    /* A hash of which fields are sets or may be None; 0 without notes. */
+    uint64_t traits;
+    ht_bytes types; /* the description, packed */
     const Hardtack__Admin__Description *description;
     /* The name of the state's message, or "" if the type has no state. */
     const char *state;
@@ -48,7 +50,7 @@ const Hardtack__Hub__Note *hte_form_note(const struct hte_form *form,
                                          const Hardtack__Admin__Field *field);
 
 /* These two functions return false if a form is NULL.  The second one compares
- * all but the notes, which is all that release 0.4.0 has recorded. */
+ * all but the defaults, as far as both forms have recorded it. */
 bool hte_form_equals(const struct hte_form *a, const struct hte_form *b);
 bool hte_form_resembles(const struct hte_form *a, const struct hte_form *b);
 

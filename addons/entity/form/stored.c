@@ -90,11 +90,23 @@ static void check_context(const struct search *s,
                           const Field *was,
                           ht_bytes packed)
 {
-    const Field *next = hte_view_field(&v->next, was->number);
+    const Field *next = hte_view_field(&v->next, was->number), *marker;
 
     if (was->type == TYPE(ENUM) && !was->repeated && !was->optional &&
         was->oneof == 0 && !has_field(packed, was->number)) {
         check_number(s, v, was, 0);
+    }
+    if (hte_newly_is_set(v, was) && has_field(packed, was->number)) {
+        report(s, "add a migration that takes its old type",
+               "stores %s%s as a list, whose order and duplicates a set loses",
+               v->path, was->name);
+    }
+    if (hte_newly_lacks_none(v, was) && !has_field(packed, was->number) &&
+        ((marker = hte_marker_of(v->was.message, was)) == NULL ||
+         has_field(packed, marker->number))) {
+        report(s, "add a migration that takes its old type",
+               "stores %s%s as None, which the new code does not allow",
+               v->path, was->name);
     }
     for (size_t i = 0;
          next != NULL && next->oneof != 0 && i < v->next.message->n_fields;

@@ -6,6 +6,7 @@
 
 #include "base/text/utf8.h"
 #include "proto/pb.h"
+#include "typed/describe.h"
 
 const Field *hte_field_in(const Message *message, uint32_t number)
 {
@@ -163,6 +164,50 @@ bool hte_newly_requires(const struct hte_views *v, const Field *next)
     const Field *now = hte_field_in(v->now.message, next->number);
 
     return next->required && (now == NULL || !now->required);
+}
+
+/* Returns whether the form is known to have that field with, or without, the
+ * trait. */
+static bool
+is_noted(const struct hte_view *view, uint32_t number, uint32_t trait, bool has)
+{
+    const Hardtack__Hub__Note *note =
+        hte_form_note(view->form, hte_view_field(view, number));
+
+    return note != NULL && ((note->traits & trait) != 0) == has;
+}
+
+static bool
+turns(const struct hte_views *v, uint32_t number, uint32_t trait, bool on)
+{
+    return is_noted(&v->was, number, trait, !on) &&
+           is_noted(&v->next, number, trait, on) &&
+           !is_noted(&v->now, number, trait, on);
+}
+
+bool hte_newly_is_set(const struct hte_views *v, const Field *was)
+{
+    return was->repeated && turns(v, was->number, HTI_TRAIT_SET, true);
+}
+
+bool hte_newly_lacks_none(const struct hte_views *v, const Field *was)
+{
+    return turns(v, was->number, HTI_TRAIT_NULLABLE, false);
+}
+
+const Field *hte_marker_of(const Message *message, const Field *field)
+{
+    size_t len = strlen(field->name);
+
+    for (size_t i = 0; i < message->n_fields; i++) {
+        const char *name = message->fields[i]->name;
+
+        if (strncmp(name, field->name, len) == 0 &&
+            strcmp(name + len, HTE_MARKER) == 0) {
+            return message->fields[i];
+        }
+    }
+    return NULL;
 }
 
 void hte_views_tell_types(const struct hte_views *v,

@@ -12,6 +12,8 @@
 #define HTE_PATH_BYTES 160
 /* Python derives the numbers from here on from the names of attributes. */
 #define HTE_FIRST_HASHED 20000
+/* The name of a marker has this suffix; see hte_marker_of(). */
+#define HTE_MARKER "_is_empty"
 
 /* A message, as one form sees it. */
 struct hte_view {
@@ -50,6 +52,12 @@ struct hte_enums hte_views_enums(const struct hte_views *v, const Field *was);
  * each other in the new code. */
 bool hte_newly_exclude(const struct hte_views *v, uint32_t a, uint32_t b);
 bool hte_newly_requires(const struct hte_views *v, const Field *next);
+/* These two functions take a field of `was`. */
+bool hte_newly_is_set(const struct hte_views *v, const Field *was);
+bool hte_newly_lacks_none(const struct hte_views *v, const Field *was);
+/* Returns the field that Python sets if this one is None or empty although its
+ * default is not, or NULL. */
+const Field *hte_marker_of(const Message *message, const Field *field);
 /* Writes the field's path, and its types before and after the change. */
 void hte_views_tell_types(const struct hte_views *v,
                           const Field *was,

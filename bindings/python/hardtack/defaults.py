@@ -95,5 +95,5 @@ def describe(owner: type | None, name: str, default: Any) -> tuple[str, int]:
         return "", VARIES
     if isinstance(default, list | tuple | set | frozenset | dict):
         return text or ("(empty items)" if default else ""), 0
-    is_zero = text == "0" if isinstance(default, enum.Enum) else text not in ("None", "?") and not default
+    is_zero = text in ("0", "0:00:00") and not isinstance(default, str | bytes)  # -0.0 and Decimal("0.00") are not.
     return "" if is_zero else text, 0
