@@ -402,17 +402,31 @@ def release_that_crashes(scene, placement):
     drill.finish(may_fail=CALLER_ENDED)
 
 
+def release_that_misreads(scene, placement):
+    """The new code has renumbered an enum.  The check and the upgrade refuse it, and no call fails."""
+    drill = Drill(scene, placement)
+    drill.work()
+    ship(drill, "moved")
+    refusal = "stores status as OPEN, which the new code would read as HELD"
+    equal(drill.d.run("upgrade", "shop", "--check", "--all", code=1).err.count(refusal),
+          len(drill.hosts) * len({"store", placement.storage}), "the number of refusals")
+    contains(drill.d.run("upgrade", "shop", "--all", code=1).err, refusal)
+    ship(drill, "works")
+    drill.finish()
+
+
 SCENARIOS = {drill.__name__: drill for drill in (
     lost_volume, lost_volume_by_hand, lost_volume_and_restart, lost_majority, restore_of_the_store, restore_of_the_tables,
     restore_of_the_tables_under_hosts, restore_of_both, restore_of_a_pair_that_fits, move_and_back,
     full_disk, full_disk_of_the_leader, more_log_than_disk, new_cookie,
-    release_that_fails, release_that_crashes)}
+    release_that_fails, release_that_crashes, release_that_misreads)}
 # With "postgres", half of the ledgers are in the store, and posts go both ways between the two storages.
 PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subprocess"))
 LIMITS = [
     Limit(Cells("restore_of_the_tables*|restore_of_both|restore_of_a_pair_that_fits", "store-*"), RESTORING,
           "If entities live in [PostgreSQL](postgres.md), it also keeps data in the *tables* of that database."),
     Limit(Cells("release_that_crashes", "*-node"), "docs/bugs.md", "Without a subprocess, a crash [ends the node]"),
+    Limit(Cells("release_that_misreads", "*-node"), "docs/data.md", "A node that starts with refused code takes no shards of the type"),
 ]
 SLICES = {
     "test": [Cells("lost_volume", "store-c-node")],

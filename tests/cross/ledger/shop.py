@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import dataclasses
+import enum
 import logging
 import signal
 import socket
@@ -14,10 +15,13 @@ from hardtack.actors import shape_of
 
 RELEASE = "shop-release:works"
 TIMEOUT_S = 60
+IS_MOVED = RELEASE.endswith("moved")
+Status = enum.Enum("Status", ["HELD", "OPEN"] if IS_MOVED else ["OPEN"], start=0)  # type: ignore[misc]
 
 
 class Ledger(hardtack.Entity, name="store", shards=16):
     value: list[uint32]
+    status: Annotated[Status, Field(2**28)]  # An export shows it after `value`.
 
     async def write(self, number: uint32 = 0, to: str = "", after_ms: uint32 = 0) -> list[uint32]:
         if RELEASE.endswith("kills"):
@@ -113,6 +117,9 @@ async def main(options):
             node.host(Ledger)
         if options.postgres:
             node.host(LedgerInPostgres)
+        if IS_MOVED:
+            await node.serve()
+            return
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as test:
             test.connect(options.clerk_socket)
             test.setblocking(False)

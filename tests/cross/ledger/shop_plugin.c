@@ -15,7 +15,8 @@
 #include "ledger.pb-c.h"
 
 /* The drills make a bad release by changing the last word in the built file:
- * with "fails", Write returns an error, and with "kills", it crashes. */
+ * with "fails", Write returns an error, and with "kills", it crashes.  With
+ * "moved", the values of an enum have other numbers, and there is no clerk. */
 static const volatile char release[] = "shop-release:works";
 #define RELEASE (release[sizeof("shop-release:") - 1])
 
@@ -112,6 +113,9 @@ static ht_err host(ht_node *node, const char *name)
                            .state = &ledger__numbers__descriptor,
                            .shards = 16};
 
+    if (RELEASE == 'm') {
+        type.state = &ledger__moved_numbers__descriptor;
+    }
     return ht_entity_host(node, &type);
 }
 
@@ -125,7 +129,8 @@ static ht_err start(ht_node *node, const char *args)
     }
     snprintf(socket_path, sizeof(socket_path), "%.*s", (int)strcspn(args, " "),
              args);
-    return err == HT_OK ? clerk_start(node, socket_path) : err;
+    return err == HT_OK && RELEASE != 'm' ? clerk_start(node, socket_path)
+                                          : err;
 }
 
 HT_PLUGIN = {HT_PLUGIN_ABI, "shop", start, NULL};
