@@ -229,7 +229,7 @@ static const struct {
          "      AND number = r.number AND piece = r.pieces"
          "    FOR UPDATE SKIP LOCKED) s))"
          "  RETURNING id)"
-         "SELECT n, id, CASE WHEN id IN (TABLE done) OR NOT EXISTS ("
+         "SELECT n, NULL, CASE WHEN id IN (TABLE done) OR NOT EXISTS ("
          "    SELECT FROM hardtack_state WHERE type = r.type AND id = r.id"
          "      AND number = r.number AND piece >= r.pieces)"
          "  THEN 'done' ELSE 'denied' END FROM r ORDER BY n",

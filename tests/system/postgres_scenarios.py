@@ -201,12 +201,21 @@ def copies_that_await_a_migration_are_stale(scene):
     ids = [f"{n:03}" for n in range(520)]
     node.run("entities", "import", "order", stdin="".join(f'{{"id":"{key}","state":{{"total":500}}}}\n' for key in ids).encode())
     equal(stale(server), {})
+    server.sql("CREATE TABLE seen (query text); CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS"
+               " $$ BEGIN INSERT INTO seen VALUES (current_query()); RETURN NULL; END $$;"
+               "CREATE TRIGGER see AFTER UPDATE ON hardtack_state EXECUTE FUNCTION see()")
     scene.write("shop.py", MIGRATING.format(version=2, more=TO_EUROS))
     node.run("upgrade", "shop")
     for key in "007", "new":
         node.run("call", "order/" + key, "Buy")
     until("the old copies are listed", lambda: stale(server) == {key: "stale" for key in ids if key != "007"})
     equal((states(server)["007"], states(server)["008"]), ({"total": 105}, {"total": 500}))
+    # The statement that marks copies locks rows, so its result must not grow with the ids.
+    mark = server.sql("SELECT query FROM seen WHERE query ~ 'SET number = 0' LIMIT 1")
+    identity = server.sql("SELECT epoch FROM hardtack_shard WHERE type = '(tables)'").strip()
+    result = server.sql(f"PREPARE mark AS {mark}; EXECUTE mark('{{order}}', '{{0}}', '{{e}}', '{{0}}', '{{long_id}}', '{{1}}', '{{d}}', '{{0}}',"
+                        f" '{{0}}', '{identity}')")
+    equal(("done" in result, "long_id" in result), (True, False))
     node.run("entities", "rewrite", "order")
     equal((stale(server), states(server)["008"]), ({}, {"total": 5}))
 
