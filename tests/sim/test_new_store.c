@@ -190,6 +190,74 @@ TEST(test_one_of_several_new_stores_goes_on)
     }
 }
 
+/* Bit n of `links` says whether the host n has a link to its own store. */
+static ht_sim *meet_through_hosts(uint64_t seed, unsigned links)
+{
+    static const ht_part *const parts[] = {&ht_kv_part, NULL};
+    const ht_sim_config config = {.seed = seed,
+                                  .nodes = NODES,
+                                  .parts = parts,
+                                  .configure = configure_apart};
+    ht_sim *sim;
+
+    begun = false;
+    CHECK_OK(ht_sim_new(&config, &sim));
+    begun = true;
+    for (unsigned i = 0; i < NODES; i++) {
+        for (unsigned k = 0; k < i; k++) {
+            ht_sim_partition(sim, k, i, i != HOST + k);
+        }
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        restart(sim, i);
+        ht_sim_run(sim, 10000);
+        (void)store_put(sim, HOST + i, "key", "new");
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        ht_sim_partition(sim, i, HOST + i, (links >> i & 1) == 0);
+        ht_sim_partition(sim, i, HOST + 1 - i, false);
+    }
+    ht_sim_run(sim, REDIAL_MS);
+    return sim;
+}
+
+static bool takes_writes(ht_sim *sim, unsigned node)
+{
+    return ht_kv_put(ht_sim_node(sim, node), NULL, "key", "", 0, NULL, NULL) ==
+           HT_OK;
+}
+
+/* Returns which of the first two nodes serves.  Only one may, at any time. */
+static unsigned find_sole_server(ht_sim *sim)
+{
+    unsigned server = takes_writes(sim, 1);
+    char why[8];
+
+    HT_SIM_CHECK(sim, takes_writes(sim, 0) == (server == 0));
+    for (unsigned ms = 0; ms < TRIAL_MS; ms += 500) {
+        ht_sim_run(sim, 500);
+        for (unsigned i = 0; i < 2; i++) {
+            HT_SIM_CHECK(sim, ht_node_fault(ht_sim_node(sim, i), NULL, why,
+                                            sizeof(why)) == (i != server));
+        }
+    }
+    return server;
+}
+
+TEST(test_one_of_two_new_stores_goes_on_if_only_hosts_connect_them)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        ht_sim *sim = meet_through_hosts(seed, 1 + seed % 3);
+        unsigned server = find_sole_server(sim);
+
+        /* The same store goes on when the members meet. */
+        ht_sim_partition(sim, 0, 1, false);
+        ht_sim_run(sim, REDIAL_MS);
+        HT_SIM_CHECK(sim, find_sole_server(sim) == server);
+        ht_sim_free(sim);
+    }
+}
+
 static ht_err create(ht_node *node)
 {
     Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
@@ -216,6 +284,17 @@ TEST(test_an_operator_keeps_the_new_store)
         HT_SIM_CHECK(sim, serves(sim));
         ht_sim_free(sim);
     }
+}
+
+TEST(test_an_operator_keeps_the_new_store_that_has_given_way)
+{
+    ht_sim *sim = meet_through_hosts(1, 3);
+    unsigned other = 1 - find_sole_server(sim);
+
+    HT_SIM_OK(sim, create(ht_sim_node(sim, other)));
+    ht_sim_run(sim, 10000);
+    HT_SIM_CHECK(sim, find_sole_server(sim) == other);
+    ht_sim_free(sim);
 }
 
 CHECK_MAIN(NULL, NULL)

@@ -13,6 +13,7 @@
 #include "addons/store/kv/form/list.h"
 #include "addons/store/kv/form/survey.h"
 #include "addons/store/kv/form/trial.h"
+#include "addons/store/kv/front/front.h"
 #include "addons/store/raft/tools.h"
 #include "hardtack/raft.pb-c.h"
 
@@ -293,6 +294,7 @@ static void begin_round(struct hts_kv_form *form)
                      hts_kv_trial_is_open(&form->trial, ht_now_ms(form->node));
 
     form->timer.id = 0;
+    form->survey.is_withdrawn = form->told.standing == HTI_KV_RIVALLED;
     if (!hts_kv_survey_start(&form->survey, report, everybody)) {
         pause_for(form, PAUSE_MAX_MS);
     }
@@ -336,6 +338,20 @@ static void on_role(void *machine, ht_raft_role role, uint64_t term)
     hts_kv_machine.on_role(machine, role, term);
 }
 
+static void
+hear_withdrawn(struct hts_kv_form *form, const ht_msg *msg, ht_call call)
+{
+    const char *node = ht_ref_node_name(form->node, ht_msg_from(msg));
+    ht_reader reader = ht_reader_args(msg);
+
+    if (strcmp(node, ht_node_name(form->node)) == 0 ||
+        hts_kv_survey_trusts(&form->survey, node)) {
+        hts_kv_trial_hear_withdrawn(&form->trial, ht_read_u64(&reader),
+                                    ht_now_ms(form->node));
+    }
+    (void)ht_reply_ok(form->survey.self, call, NULL, 0);
+}
+
 static ht_err
 on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -343,6 +359,8 @@ on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
 
     if (strcmp(ht_msg_variant(msg), HTI_KV_REPORT) == 0) {
         answer_report(form, call);
+    } else if (strcmp(ht_msg_variant(msg), HTI_KV_WITHDRAWN) == 0) {
+        hear_withdrawn(form, msg, call);
     } else if (strcmp(ht_msg_variant(msg), "RaftCreate") != 0) {
         return hts_kv_machine.on_message(machine, self, msg, call);
     } else if (!ht_may_administer(self, call, "RaftCreate")) {

@@ -80,14 +80,12 @@ static bool read_answer(struct hts_kv_question *question, const ht_reply *reply)
            strcmp(question->unpacked->node, question->node) == 0;
 }
 
-static bool is_trusted(const struct hts_kv_question *question)
+bool hts_kv_survey_trusts(const struct hts_kv_survey *survey, const char *node)
 {
     char member[96];
 
-    (void)snprintf(member, sizeof(member), "hardtack.raft.%s",
-                   question->survey->store);
-    return ht_peer_is_trusted(ht_actor_node(question->survey->self),
-                              question->node, member);
+    (void)snprintf(member, sizeof(member), "hardtack.raft.%s", survey->store);
+    return ht_peer_is_trusted(ht_actor_node(survey->self), node, member);
 }
 
 static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
@@ -202,7 +200,9 @@ bool hts_kv_survey_start(struct hts_kv_survey *survey,
     ht_node *node = ht_actor_node(survey->self);
     size_t count = ht_group_members(node, HTI_KV_SCOPE, survey->store,
                                     choice.members, MEMBERS_MAX);
+    char front[80];
 
+    hts_kv_front_name(survey->store, front);
     hts_kv_survey_clear(survey);
     survey->untried[0] = '\0';
     choice.patient = ht_now_ms(node) < survey->patient_ms;
@@ -218,9 +218,13 @@ bool hts_kv_survey_start(struct hts_kv_survey *survey,
 
         hardtack__kvlog__report__init(&question->made);
         question->made.node = question->node;
-        question->trusted = is_trusted(question);
+        question->trusted = hts_kv_survey_trusts(survey, question->node);
         if (question->trusted) {
             ask(question, BY_REPORT);
+        }
+        if (question->trusted && survey->is_withdrawn) {
+            hts_kv_tell_withdrawn(survey->self, question->node, front,
+                                  own->group);
         }
     }
     close_one(survey);
@@ -240,7 +244,8 @@ struct hts_kv_view hts_kv_survey_view(struct hts_kv_survey *survey,
         const struct hts_kv_question *question = &survey->questions[i];
 
         /* A node that has gone since it answered may be another run by now. */
-        if (question->answered && is_trusted(question)) {
+        if (question->answered &&
+            hts_kv_survey_trusts(survey, question->node)) {
             survey->reports[view.count++] = question->way == BY_REPORT
                                                 ? question->unpacked
                                                 : &question->made;

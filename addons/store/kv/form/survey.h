@@ -24,6 +24,8 @@ struct hts_kv_survey {
     /* Until this time, a peer whose first dial has not ended counts as silent.
      * The owner sets it too. */
     uint64_t patient_ms;
+    /* The owner sets this if a round is to send HTI_KV_WITHDRAWN as well. */
+    bool is_withdrawn;
 
     char untried[80]; /* the address of such a peer, or "" */
     struct hts_kv_question *questions;
@@ -31,6 +33,8 @@ struct hts_kv_survey {
     const Report **reports; /* it has room for the asker's own report too */
 };
 
+/* Returns whether that node is connected, and its word counts. */
+bool hts_kv_survey_trusts(const struct hts_kv_survey *survey, const char *node);
 /* Begins a round.  It asks the nodes that own lists or has in its
  * configuration, and all others that run a member.  If `everybody` is true, it
  * asks all connected nodes.  on_done runs once, maybe before this returns,

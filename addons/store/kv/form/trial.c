@@ -10,6 +10,9 @@
 #include "base/text/utf8.h"
 
 #define TRIAL_MS 120000u
+/* How long another store counts as withdrawn after it has said so.  It says so
+ * in each round, and a round that waits for a silent peer takes 3 s. */
+#define WITHDRAWN_MS 5000u
 
 void hts_kv_trial_describe(struct hts_kv_trial *trial,
                            uint64_t now_ms,
@@ -75,46 +78,37 @@ static uint64_t witness_of(const char *node, uint64_t store)
     return hti_hash_alike(node, strlen(node), store);
 }
 
-/* Whether the other's store is on trial, or has our member as a witness. */
-static bool is_stopped_by(const Report *other, const Report *self)
+void hts_kv_trial_hear_withdrawn(struct hts_kv_trial *trial,
+                                 uint64_t store,
+                                 uint64_t now_ms)
 {
-    bool is = other->trial_ms != 0;
+    size_t at = store % HTI_KV_WITHDRAWN_MAX;
 
-    for (size_t i = 0; !is && i < self->n_seats; i++) {
-        uint64_t witness = witness_of(self->seats[i]->node, self->group);
-
-        for (size_t k = 0; !is && k < other->n_witnesses; k++) {
-            is = other->witnesses[k] == witness;
-        }
-    }
-    return is && !other->waived;
+    trial->withdrawn[at].store = store;
+    trial->withdrawn[at].until_ms = now_ms + WITHDRAWN_MS;
 }
 
-/* Of two new stores that would stop each other, the one with the higher id
- * gives way.  Then no node that knows it counts against ours. */
-static bool gives_way(const struct hts_kv_view *view, uint64_t store)
+/* Only a store with a higher id gives way to ours.  Otherwise two stores that
+ * have stopped each other would both go on. */
+static bool
+gives_way(const struct hts_kv_trial *trial, uint64_t store, uint64_t now_ms)
 {
-    for (size_t i = 0; store > view->self->group && i < view->count; i++) {
-        if (view->reports[i]->group == store &&
-            is_stopped_by(view->reports[i], view->self)) {
-            return true;
-        }
-    }
-    return false;
+    size_t at = store % HTI_KV_WITHDRAWN_MAX;
+
+    return store > trial->group && trial->withdrawn[at].store == store &&
+           now_ms < trial->withdrawn[at].until_ms;
 }
 
 /* A `known` of 1 only says that a peer of that node may know a store. */
-static bool is_witness(struct hts_kv_trial *trial,
-                       const struct hts_kv_view *view,
-                       const Report *other,
-                       uint64_t now_ms)
+static bool
+is_witness(struct hts_kv_trial *trial, const Report *other, uint64_t now_ms)
 {
     uint64_t store = other->finished ? other->store : other->known;
 
     return store > 1 && store != trial->group &&
            admit(trial, witness_of(other->node, store),
                  now_ms < trial->ends_ms) &&
-           !gives_way(view, store);
+           !gives_way(trial, store, now_ms);
 }
 
 /* A member reports only a witness that it sees itself, so no word goes in
@@ -133,8 +127,7 @@ static void find_witness(struct hts_kv_trial *trial,
     for (size_t i = 0; i < view->count; i++) {
         const Report *other = view->reports[i];
 
-        if (other->group != trial->group &&
-            is_witness(trial, view, other, now_ms)) {
+        if (other->group != trial->group && is_witness(trial, other, now_ms)) {
             (void)snprintf(trial->near, sizeof(trial->near), "%s", other->node);
             memcpy(trial->any, trial->near, sizeof(trial->any));
         } else if (other->group == trial->group && other != view->self &&

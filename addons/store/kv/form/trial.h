@@ -6,8 +6,13 @@
  * The new store is therefore on *trial* for its first two minutes.  A trusted
  * peer that knows another store during that time becomes a *witness*.  No
  * member serves while one of them is connected to a witness that still knows
- * that store, unless an operator has run `raft create`.  If two new stores are
- * each other's witnesses, the one with the lower id goes on serving.
+ * that store, unless an operator has run `raft create`.
+ *
+ * Two new stores can stop each other, even if their members are not connected.
+ * So a member that a witness has stopped tells its peers, which tell the
+ * members that they can reach (HTI_KV_WITHDRAWN).  While that goes on, the
+ * witnesses of its store do not count against a store with a lower id, which
+ * serves again.
  *
  * The members keep all this in memory, and learn it from each other's reports.
  * This module does no I/O and reads no clock.  Thread: the member's actor. */
@@ -17,6 +22,7 @@
 #include "addons/store/kv/form/plan.h"
 
 #define HTI_KV_WITNESSES_MAX 256
+#define HTI_KV_WITHDRAWN_MAX 256
 
 /* It begins zeroed. */
 struct hts_kv_trial {
@@ -29,6 +35,10 @@ struct hts_kv_trial {
     /* The name of a witness that is connected to this node, and of one that is
      * connected to any member.  Each is "" if there is none. */
     char near[HT_RAFT_NAME_MAX], any[HT_RAFT_NAME_MAX];
+    /* Stopped stores, by their ids.  A collision only makes ours wait. */
+    struct {
+        uint64_t store, until_ms;
+    } withdrawn[HTI_KV_WITHDRAWN_MAX];
 };
 
 /* Fills in the trial's part of a report, which then points into the trial. */
@@ -37,6 +47,10 @@ void hts_kv_trial_describe(struct hts_kv_trial *trial,
                            Report *report);
 /* Returns whether the next round must ask all connected nodes. */
 bool hts_kv_trial_is_open(const struct hts_kv_trial *trial, uint64_t now_ms);
+/* Notes that a witness has stopped that store. */
+void hts_kv_trial_hear_withdrawn(struct hts_kv_trial *trial,
+                                 uint64_t store,
+                                 uint64_t now_ms);
 /* Takes a round's view and the plan for it, whose standing it may change. */
 void hts_kv_trial_update(struct hts_kv_trial *trial,
                          const struct hts_kv_view *view,

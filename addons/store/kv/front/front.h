@@ -36,6 +36,11 @@
 /* A call to a front.  The reply is the id of the store that the front's node
  * has met or is a member of, as a uint64_t, or 0 if there is none. */
 #define HTI_KV_KNOWN "HtKvKnown"
+/* A call to a front, which passes it on to all members that it can reach.  The
+ * argument is the id of a new store that a witness has stopped (form/trial.h).
+ * A front of release 0.4.0 passes nothing on, and would log a cast as a
+ * mistake. */
+#define HTI_KV_WITHDRAWN "HtKvWithdrawn"
 
 struct hts_kv_own;
 struct hts_kv_pending_call;
@@ -228,6 +233,15 @@ bool hts_kv_front_meet(struct hts_kv_front *front,
 StoreId hts_kv_front_wanted(const struct hts_kv_front *front);
 /* Answers HTI_KV_KNOWN. */
 void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call);
+/* Sends HTI_KV_WITHDRAWN to the actor of that name, and ignores the reply. */
+void hts_kv_tell_withdrawn(ht_actor *self,
+                           const char *node,
+                           const char *name,
+                           uint64_t store);
+/* Answers HTI_KV_WITHDRAWN. */
+void hts_kv_front_pass_withdrawn(const struct hts_kv_front *front,
+                                 const ht_msg *msg,
+                                 ht_call call);
 /* Whether this node is a member of another store than the one that the front
  * uses.  The front then refuses all requests. */
 bool hts_kv_front_is_astray(const struct hts_kv_front *front);

@@ -14,6 +14,8 @@
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
 
+#define TELL_MS 2000u
+
 /* Until a member's state tells more, its group does, because a store has the id
  * of the group that created it. */
 StoreId hts_kv_front_wanted(const struct hts_kv_front *front)
@@ -34,6 +36,46 @@ void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call)
 
     ht_args_u64(&reply, hts_kv_front_wanted(front).id);
     (void)ht_args_reply(front->self, call, &reply);
+}
+
+static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+void hts_kv_tell_withdrawn(ht_actor *self,
+                           const char *node,
+                           const char *name,
+                           uint64_t store)
+{
+    ht_args args = HT_ARGS_INIT;
+
+    ht_args_u64(&args, store);
+    (void)!ht_call_name_async(self, node, name, HTI_KV_WITHDRAWN, args.data,
+                              args.len, TELL_MS, ignore, NULL, NULL);
+    ht_args_fini(&args);
+}
+
+void hts_kv_front_pass_withdrawn(const struct hts_kv_front *front,
+                                 const ht_msg *msg,
+                                 ht_call call)
+{
+    const char *from = ht_ref_node_name(front->node, ht_msg_from(msg));
+    ht_reader reader = ht_reader_args(msg);
+    uint64_t store = ht_read_u64(&reader);
+    ht_ref refs[HTI_KV_MEMBERS_MAX];
+    size_t count =
+        ht_peer_is_trusted(front->node, from, front->member_name)
+            ? ht_group_members(front->node, HTI_KV_SCOPE, front->store, refs,
+                               HTI_KV_MEMBERS_MAX)
+            : 0;
+
+    for (size_t i = 0; i < count && i < HTI_KV_MEMBERS_MAX; i++) {
+        hts_kv_tell_withdrawn(front->self,
+                              ht_ref_node_name(front->node, refs[i]),
+                              front->member_name, store);
+    }
+    (void)ht_reply_ok(front->self, call, NULL, 0);
 }
 
 bool hts_kv_front_is_astray(const struct hts_kv_front *front)

@@ -270,6 +270,10 @@ serve_own(struct hts_kv_front *front, const ht_msg *msg, ht_call call)
         hts_kv_front_tell_known(front, call);
         return HT_OK;
     }
+    if (strcmp(variant, HTI_KV_WITHDRAWN) == 0) {
+        hts_kv_front_pass_withdrawn(front, msg, call);
+        return HT_OK;
+    }
     if (strcmp(variant, HTI_KV_BACKUP) == 0) {
         return hts_kv_front_backup(front, msg, call);
     }
