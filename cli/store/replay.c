@@ -84,7 +84,7 @@ int replay_directory(const char *directory, struct replayed *ret)
     if (err == HT_OK) {
         err = replay(&disk, &boot, ret);
     }
-    if (err == HT_OK && boot.meta.loss != HTI_LOSS_NONE) {
+    if (err == HT_OK && boot.meta.loss.term != 0) {
         cli_error("backup: %s: " HTI_LOSS_TEXT
                   ", so answered writes may be missing",
                   directory);

@@ -53,24 +53,6 @@ TEST(test_meta)
     disk_end(&d);
 }
 
-/* An older release writes term and vote, and leaves the note as it is. */
-TEST(test_a_loss_counts_only_in_its_term)
-{
-    struct disk d = disk_new();
-    struct hts_meta meta = {.id = 5, .term = 7, .loss = HTI_LOSS_CONFIRMED};
-    struct hts_meta read = {0};
-    uint64_t fsyncs = 0;
-
-    CHECK_OK(hts_meta_create(&d.disk, &meta));
-    meta.loss = HTI_LOSS_NONE;
-    for (; meta.term <= 8; meta.term++) {
-        CHECK_OK(hts_meta_write(&d.disk, &meta, &fsyncs));
-        CHECK_OK(hts_meta_read(&d.disk, &read));
-        CHECK((read.loss == HTI_LOSS_CONFIRMED) == (meta.term == 7));
-    }
-    disk_end(&d);
-}
-
 static void write_snapshot(struct disk *d, uint64_t index)
 {
     struct hts_boot boot;

@@ -478,6 +478,30 @@ TEST(test_a_member_that_has_lost_entries_does_not_vote)
     end();
 }
 
+/* A snapshot would make the record of the loss lapse at the next start. */
+TEST(test_a_member_that_has_lost_entries_installs_no_snapshot)
+{
+    struct hts_core *core;
+
+    begin(1, false);
+    ht_sim_kill(run.sim, run.victim);
+    write_values(5);
+    take_snapshot(run.leader);
+    HT_SIM_OK(run.sim, ht_sim_start(run.sim, run.victim));
+    ht_sim_slow_disk(run.sim, run.victim, 2);
+    core = raft_of(run.victim)->core;
+    for (unsigned ms = 0; !core->intake.ending; ms++) {
+        HT_SIM_CHECK(run.sim, ms < SETTLE_MS);
+        ht_sim_run(run.sim, 1);
+    }
+    core->meta.loss = (struct hts_loss){core->meta.term, core->intake.index};
+    while (core->intake.ending) {
+        ht_sim_run(run.sim, 1);
+    }
+    CHECK(!core->intake.installing && core->snap.index < core->meta.loss.index);
+    end();
+}
+
 /* The leader has applied nothing since its snapshot, and can commit nothing
  * without the member that needs it. */
 TEST(test_a_damaged_snapshot_is_replaced_without_a_majority)

@@ -194,7 +194,7 @@ static void up(struct victim *v)
     ht_err err = hts_store_open(&v->disk, FILE_BYTES, false, &boot, &v->store);
 
     /* A member that a probe has silenced takes part again. */
-    boot.meta.loss = HTI_LOSS_NONE;
+    boot.meta.loss = (struct hts_loss){0};
     if (err != HT_OK) {
         print_error("seed %llu: it does not start again: %s\n",
                     (unsigned long long)v->seed, hts_disk_error_message(err));

@@ -243,6 +243,51 @@ TEST(test_the_old_log_is_deleted_in_steps)
     }
 }
 
+/* ---- the record of a loss ----------------------------------------------- */
+
+/* An older release changes term and log, and leaves the record as it is. */
+TEST(test_a_loss_counts_until_the_log_has_caught_up)
+{
+    static const struct {
+        struct hts_loss loss;
+        uint64_t last_term, snapshot; /* the log ends at the index 10 */
+        bool counts;
+    } cases[] = {
+        {{2, 11}, 2, 0, true},   {{2, 10}, 2, 0, false},
+        {{2, 5}, 1, 0, true}, /* the entries are those of an earlier leader */
+        {{2, 11}, 3, 0, false},  {{1, 21}, 1, 20, true},
+        {{1, 20}, 1, 20, false}, {{2, HTI_LOSS_SET_ASIDE}, 3, 0, false},
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct hts_entry *last =
+            hts_entry_new(cases[i].last_term, HTI_ENTRY_BARRIER, 8);
+        uint64_t fsyncs = 0;
+        size_t done = 0;
+
+        begin(1);
+        CHECK_OK(open_store(false));
+        CHECK_OK(append(2, 8));
+        memset(last->data, 0, last->len);
+        CHECK_OK(hts_log_append(store->log, 10, &last, 1, &done));
+        hts_entry_unref(last);
+        if (cases[i].snapshot != 0) {
+            take_snapshot(cases[i].snapshot);
+        }
+        boot.meta.term = 3;
+        boot.meta.loss = cases[i].loss;
+        CHECK_OK(hts_meta_write(&disk, &boot.meta, &fsyncs));
+        close_store();
+        for (int read_only = 0; read_only < 2; read_only++) {
+            CHECK_OK(hts_store_exists(&disk));
+            CHECK_OK(open_store(read_only != 0));
+            CHECK((boot.meta.loss.term != 0) == cases[i].counts);
+            close_store();
+        }
+        end();
+    }
+}
+
 /* ---- files that are set aside ------------------------------------------- */
 
 static bool is_set_aside(const char *file)
@@ -283,7 +328,7 @@ TEST(test_setting_aside_deletes_nothing)
             CHECK(boot.cache.count == 16 && boot.snap.index == 10);
         } else {
             CHECK(boot.cache.count == 0 && boot.snap.index == 0 &&
-                  boot.meta.loss == HTI_LOSS_NONE);
+                  boot.meta.loss.term == 0);
             CHECK(is_set_aside("meta") &&
                   is_set_aside("log-0000000000000001") &&
                   is_set_aside(THIRD_FILE) &&

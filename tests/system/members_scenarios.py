@@ -182,19 +182,23 @@ def newest_log(directory):
     return max(glob.glob(directory + "/log-0*"))
 
 
-@scenario
-def lost_entries(scene):
-    """A bit flips in a follower's last record.  Only the leader knows that this was no interrupted write."""
-    store = Formed(scene, "election = 20s\n").form()  # Another leader would not know it.
-    leader = store.leader()
-    victim = store.follower()
-    directory = store.directory(victim)
+def spoil_last_record(store, leader, victim):
+    """Stops the victim, and flips a bit.  Only the leader knows that this was no interrupted write."""
     store.nodes[leader].run("kv", "put", "last", "the last record")
     until("the leader knows that all have stored it", lambda: all(
         row["lag"] == 0 for row in store.nodes[leader].run("raft", "status", "--json").json()["members"]))
     store.kill(victim)
-    with open(newest_log(directory), "r+b") as log:
+    with open(newest_log(store.directory(victim)), "r+b") as log:
         os.pwrite(log.fileno(), b"T", log.read().rindex(b"the last record"))
+
+
+@scenario
+def lost_entries(scene):
+    store = Formed(scene, "election = 20s\n").form()  # Another leader would not know of the loss.
+    leader = store.leader()
+    victim = store.follower()
+    directory = store.directory(victim)
+    spoil_last_record(store, leader, victim)
     store.launch(victim)
     store.nodes[leader].logged("HT-RAFT-LOST")
     for line in ("HT-RAFT-REPAIRED", "HT-RAFT-LOST", "HT-KV-SET-ASIDE"):
@@ -205,6 +209,36 @@ def lost_entries(scene):
     (folder,) = glob.glob(directory + "/lost-*")
     contains(scene.run("raft", "verify", folder, code=1).err, "has lost entries")
     contains(scene.run("backup", "--directory", folder, scene.path("backup")).err, "has lost entries")
+
+
+@scenario
+def lost_entries_come_back_under_a_release(scene):
+    """An earlier release ignores the record of the loss, and accepts a snapshot within the same term."""
+    store = Store(scene, network=Network(), settings="election = 20s\ntrailing_entries = 2\n")
+    leader, victim = store.nodes[1], store.nodes[3]
+
+    def row():
+        return next(row for row in leader.run("raft", "status", "--json").json()["members"] if row["node"] == victim.full)
+
+    spoil_last_record(store, 1, 3)
+    # This start does not wait, because the node never becomes ready.
+    victim.process = scene.spawn(*victim.command(*store.arguments(3), port=victim.port, config=store.config), log=victim.log_path)
+    leader.logged("HT-RAFT-LOST")
+    victim.stop()
+    contains(scene.run("raft", "verify", store.directory(3), code=1).err, "has lost entries")
+    for number in range(5):
+        leader.run("kv", "put", "more", str(number))
+    leader.run("raft", "snapshot")
+    victim.program = released_program()
+    store.start(3)
+    until("it has caught up", lambda: row()["lag"] == 0)
+    victim.stop()
+    scene.run("raft", "verify", store.directory(3))
+    victim.program = scene.program
+    store.start(3)
+    leader.run("kv", "put", "more", "at last")
+    until("it takes part", lambda: row()["lag"] == 0 and row()["online"])
+    victim.run("status", "--check")
 
 
 @scenario

@@ -58,7 +58,7 @@ ht_err ht_raft_verify(const char *directory, ht_raft_check *ret_check)
                                             .read_only = true,
                                             .thorough = true},
                          &boot, &store);
-    if (err == HT_OK && boot.meta.loss != HTI_LOSS_NONE) {
+    if (err == HT_OK && boot.meta.loss.term != 0) {
         err = hts_disk_fail(HT_ECORRUPT, HTI_LOSS_TEXT);
     }
     if (err == HT_OK) {

@@ -10,12 +10,14 @@
  *
  * The member may have lost votes too, so catching up would not make it safe. It
  * records the loss on its disk, and from then on neither votes, nor stands for
- * election, nor acknowledges anything.  It must join again with a new id. */
+ * election, nor acknowledges anything.  It must join again with a new id.  If
+ * an older release has let it catch up all the same, the record lapses
+ * (disk/store.c), because the member has then taken part already. */
 #include "addons/store/raft/core/internal.h"
 
 bool hts_core_has_lost(const struct hts_core *core)
 {
-    return core->meta.loss != HTI_LOSS_NONE;
+    return core->meta.loss.term != 0;
 }
 
 void hts_core_probe(struct hts_core *core,
@@ -68,7 +70,7 @@ ht_err hts_core_recv_probe(struct hts_core *core,
         has_entry(core, wire->u.probe.index, wire->u.probe.term)) {
         return HT_OK;
     }
-    core->meta.loss = HTI_LOSS_CONFIRMED;
+    core->meta.loss = (struct hts_loss){wire->term, wire->u.probe.index};
     if (hts_core_save_meta(core) != HT_OK) {
         return hts_core_fail(core, HT_ENOMEM, "out of memory");
     }

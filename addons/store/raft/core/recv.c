@@ -331,6 +331,8 @@ static ht_err recv_append_result(struct hts_core *core,
     for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {
         if (core->heard[i].id == wire->from) {
             core->heard[i].full = wire->u.append_result.capacity == 0;
+            /* It may have caught up under an older release. */
+            core->heard[i].has_lost = false;
         }
     }
     message.append_entries_result.version = 2;

@@ -367,8 +367,9 @@ static ht_err hand_over(struct hts_core *core)
     struct raft_event event = {.type = RAFT_RECEIVE};
     ht_err err;
 
-    /* In these cases libraft would fail an assertion, or leak. */
-    if (intake->term < core->raft.current_term ||
+    /* A member that has lost entries acknowledges nothing.  In the other cases
+     * libraft would fail an assertion, or leak. */
+    if (hts_core_has_lost(core) || intake->term < core->raft.current_term ||
         (hts_core_is(core, RAFT_LEADER) &&
          intake->term == core->raft.current_term) ||
         core->raft.snapshot.installing || info->term > intake->term ||

@@ -151,8 +151,10 @@ ht_err hts_store_exists(const struct hts_disk *disk)
         return HT_ENOENT;
     }
     if (looking.meta) {
+        /* In a later term, an older release has used the directory again. */
         return hts_meta_read(disk, &meta) == HT_OK &&
-                       meta.loss == HTI_LOSS_SET_ASIDE
+                       meta.loss.index == HTI_LOSS_SET_ASIDE &&
+                       meta.loss.term == meta.term
                    ? set_aside(disk, meta.id)
                    : HT_OK;
     }
@@ -172,7 +174,7 @@ static ht_err mark_set_aside(const struct hts_disk *disk)
     if (err != HT_OK) {
         return err == HT_ENOENT ? HT_OK : err; /* an earlier try has moved it */
     }
-    meta.loss = HTI_LOSS_SET_ASIDE;
+    meta.loss = (struct hts_loss){meta.term, HTI_LOSS_SET_ASIDE};
     return hts_meta_write(disk, &meta, &fsyncs);
 }
 

@@ -5,7 +5,6 @@
 #include "addons/store/raft/disk/meta.h"
 
 #include <string.h>
-#include <sys/param.h>
 
 #include "addons/store/raft/format/bytes.h"
 
@@ -138,11 +137,7 @@ ht_err hts_meta_read(const struct hts_disk *disk, struct hts_meta *ret_meta)
     /* The first slot is written first, so if both are valid it is the newer
      * one. */
     *ret_meta = good[0] ? meta[0] : meta[1];
-    /* A member that has lost entries stays in the term that its note names.  In
-     * a later term, it has taken part again under a release without notes. */
-    if (ret_meta->term <= loss[1]) {
-        ret_meta->loss = (enum hts_loss)MIN(loss[0], HTI_LOSS_SET_ASIDE);
-    }
+    ret_meta->loss = (struct hts_loss){loss[0], loss[1]};
     return HT_OK;
 }
 
@@ -155,9 +150,9 @@ static int write_slots(const struct hts_disk *disk,
     int err = 0;
 
     encode(slot, meta);
-    if (meta->loss != HTI_LOSS_NONE) {
+    if (meta->loss.term != 0) {
         err = write_note(disk, fd, LOSS_NOTE,
-                         (uint64_t[]){meta->loss, meta->term});
+                         (uint64_t[]){meta->loss.term, meta->loss.index});
     }
     for (uint64_t i = 0; err == 0 && i < 2; i++) {
         err = disk->ops->pwrite(disk->arg, fd, slot, sizeof(slot),

@@ -16,14 +16,15 @@
 #include "addons/store/raft/disk/disk.h"
 #include "addons/store/raft/format/bytes.h"
 
-/* Whether the member has lost entries that it had acknowledged (core/loss.c).
- * The value is stored, and never goes back. */
-enum hts_loss {
-    HTI_LOSS_NONE,
-    HTI_LOSS_CONFIRMED,
-    HTI_LOSS_SET_ASIDE, /* its files are being moved into a folder */
+/* The member has lost entries that it had acknowledged (core/loss.c), as the
+ * leader of `term` has found.  It lacks that leader's log up to `index`. */
+struct hts_loss {
+    uint64_t term; /* 0: nothing is lost */
+    uint64_t index;
 };
-#define HTI_LOSS_TEXT "the member has lost entries that it had acknowledged"
+/* This index says that the member's files are being moved into a folder. */
+#define HTI_LOSS_SET_ASIDE UINT64_MAX
+#define HTI_LOSS_TEXT      "the member has lost entries that it had acknowledged"
 
 struct hts_meta {
     uint64_t id;    /* the member's; never 0 */
@@ -34,7 +35,7 @@ struct hts_meta {
      * the group know it.  Zeros: it is not known yet, or the file has version
      * 1, which has none (migrate.h). */
     uint8_t secret[HTI_SECRET_BYTES];
-    enum hts_loss loss; /* it is kept in a note */
+    struct hts_loss loss; /* it is kept in a note */
 };
 
 /* HT_ENOENT: there is no file.  HT_ECORRUPT: it is damaged, or has a newer

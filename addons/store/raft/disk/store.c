@@ -130,6 +130,20 @@ join_snapshot(struct hts_store *store, struct hts_boot *boot, bool read_only)
     return err == HT_OK ? hts_log_sync(store->log) : err;
 }
 
+/* A member that has lost entries accepts no more, but under an older release it
+ * does.  If its log now ends at the missing entry or later, and in the term of
+ * the leader that missed it or a later one, the log has all committed entries
+ * that were lost.  A later term of the member alone proves nothing. */
+static bool has_caught_up(const struct hts_boot *boot)
+{
+    const struct hts_loss *loss = &boot->meta.loss;
+    uint64_t index = boot->cache.first + boot->cache.count - 1;
+    const struct hts_entry *last = hts_cache_get(&boot->cache, index);
+    uint64_t term = last != NULL ? last->term : boot->snap.term;
+
+    return term != loss->term ? term > loss->term : index >= loss->index;
+}
+
 static ht_err read_snapshot(const struct hts_disk *disk,
                             struct hts_snap_info *ret_info)
 {
@@ -198,6 +212,9 @@ ht_err hts_store_open(const struct hts_disk *disk,
         hts_boot_fini(&boot);
         hts_store_free(store);
         return err;
+    }
+    if (has_caught_up(&boot)) {
+        boot.meta.loss = (struct hts_loss){0};
     }
     boot.torn_bytes = found.torn_bytes;
     *ret_boot = boot;

@@ -288,7 +288,7 @@ static bool decode_body(struct hti_cursor *buf, struct hts_wire *wire)
     case HTI_WIRE_PROBE:
         wire->u.probe.index = hti_get_u64(buf);
         wire->u.probe.term = hti_get_u64(buf);
-        return true;
+        return wire->u.probe.index <= HTI_NUMBER_MAX;
     case HTI_WIRE_HELLO:
         take_bytes(buf, wire->u.hello.secret, HTI_SECRET_BYTES);
         return true;
