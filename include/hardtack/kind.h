@@ -71,13 +71,13 @@ HT_API HT_MUSTUSE ht_err ht_kind_add(ht_node *node, const ht_kind_spec *spec);
  * kind, the result is empty.
  */
 HT_API ht_bytes ht_spawn_args(const ht_actor *self);
-/**
- * Says that the child's arguments must be one message of this type, as
+/** Says that the child's arguments must be one message of this type, as
  * ht_args_message() writes it.  Call it in the init of self, before refusing
  * other arguments with HT_EARGS.  `hardtack spawn` then converts its JSON to
- * that message, and repeats the spawn.  `type` is only read during the call.
- * Does nothing for an actor that was not spawned as a kind.
- */
+ * that message, and repeats the spawn.  The caller remains the owner of `type`,
+ * which is only read during the call.  The function does nothing on any other
+ * thread than the one that runs that init, or for an actor that was not spawned
+ * as a kind. */
 HT_API void ht_spawn_expect(ht_actor *self,
                             const struct ProtobufCMessageDescriptor *type);
 /**

@@ -472,10 +472,10 @@ HT_API ht_err ht_store_source_set(ht_node *node,
 
 /**
  * Lets the node work for about ms milliseconds, for a thread that waits until
- * its library's actors have ended.  It runs a single-threaded node meanwhile,
- * unless another thread drives that node.  Returns false at once if the actors
- * will never end in this process, as in a child of fork().  The library must
- * then leave its state alone.
+ * its library's actors have ended.  Do not call it in an actor's callback.  It
+ * runs a single-threaded node meanwhile, unless another thread drives it.
+ * Returns false at once if the actors will never end in this process, as in a
+ * child of fork().  The library must then leave its state alone.
  */
 HT_API bool ht_node_let_work(ht_node *node, uint32_t ms);
 

@@ -575,8 +575,8 @@ HT_API HT_MUSTUSE ht_err ht_connect(ht_node *node,
  * peer again.
  *
  * Returns HT_OK, even if the peer was already connected.  Returns HT_ENOCONN if
- * the connection was refused or the host is unreachable, and HT_EINVAL inside
- * an actor's callback.  The other errors are HT_ERESOLVE, HT_ETIMEDOUT,
+ * the connection was refused or the host is unreachable, and HT_EINVAL in a
+ * callback that may not wait.  The other errors are HT_ERESOLVE, HT_ETIMEDOUT,
  * HT_EAUTH, HT_ETLS, HT_EPROTO, HT_ESELF, HT_ENAME, HT_EDENIED and HT_EBUSY.
  * ht_start_error() explains the error.
  */

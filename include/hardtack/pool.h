@@ -23,10 +23,10 @@
  *
  * A pool can be a supervisor's child or a singleton (an actor that runs on only
  * one node of the cluster).  If the pool is killed, its workers are killed too.
- * If the pool ends in another way, its workers are asked to stop.  A worker
- * that is waiting for the answer to a call of its own may then outlive the pool
- * by up to ht_pool_spec.shutdown_ms.  After ht_drain(), the pool ends when the
- * workers have finished all its messages.
+ * If the pool ends in another way, its workers are asked to stop, and its end
+ * is reported after theirs.  A worker that is waiting for the answer to a call
+ * of its own may delay that by up to ht_pool_spec.shutdown_ms.  After
+ * ht_drain(), the pool ends when the workers have finished all its messages.
  *
  * The rules at the top of actor.h apply. */
 #ifndef HARDTACK_POOL_H
@@ -94,7 +94,7 @@ typedef struct ht_pool_spec {
 /**
  * The behavior that makes an actor a worker pool.  Pass an ht_pool_spec as the
  * actor's arg; the spec is copied.  The workers' behavior and arg must stay
- * valid until the workers have ended, which is later than the pool's own end.
+ * valid until the workers have ended.
  *
  * Besides its usual errors, ht_spawn() of a pool can return the error of
  * joining ht_pool_spec.group.  It can also return the error of a worker's init
