@@ -203,6 +203,14 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
     return broken_ms < next_ms ? broken_ms : next_ms;
 }
 
+/* A peer that is not running yet is normal.  One that answers but does not fit
+ * needs a change of the settings, so the lowest default level must show it. */
+static ht_log_level level_of_failed_dial(ht_err err)
+{
+    return err == HT_EAUTH || err == HT_ETLS || err == HT_EPROTO ? HT_LOG_WARN
+                                                                 : HT_LOG_INFO;
+}
+
 void hti_cluster_dial_failed(struct hti_cluster *c,
                              uint64_t dial_id,
                              ht_err err,
@@ -231,7 +239,8 @@ void hti_cluster_dial_failed(struct hti_cluster *c,
     hti_cluster_unlock(c);
     if (dial != NULL) {
         hti_cluster_log_limited(
-            c, &c->log_unreachable, again ? HT_LOG_DEBUG : HT_LOG_INFO,
+            c, &c->log_unreachable,
+            again ? HT_LOG_DEBUG : level_of_failed_dial(err),
             "HT-NODE-UNREACHABLE",
             "address=\"%s\" source=\"%s\" err=%s text=\"%s\"", address, source,
             ht_errname(err), text);

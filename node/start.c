@@ -545,6 +545,11 @@ static void check_counts(ht_node *node, const ht_config *config)
                        "peers is set, but peers_count is 0, so the node "
                        "connects to none of them");
     }
+    if (config->listeners != NULL && config->listeners_count == 0) {
+        ht_log_mistake(node, "ht_config",
+                       "listeners is set, but listeners_count is 0, so the "
+                       "node opens none of them");
+    }
 }
 
 /* Adds the signals that the calling thread does not block. */

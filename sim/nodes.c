@@ -167,6 +167,8 @@ static void adapt(struct sim_node *n, const char *name, ht_config *c)
     c->advertise = n->hidden ? NULL : n->address;
     c->hidden = n->hidden;
     c->port = 0;
+    c->listeners = NULL;
+    c->peers = NULL;
     c->listeners_count = c->peers_count = 0;
     c->cookie = c->cookie_file = c->cookie_env = NULL;
     c->encryption = HT_ENCRYPT_NONE;

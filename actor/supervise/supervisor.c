@@ -928,6 +928,11 @@ ht_err ht_supervisor_start(ht_node *node,
     if (hti_invalid(node, "ht_supervisor_spec", why_invalid(spec)) != HT_OK) {
         return HT_EINVAL;
     }
+    if (spec->children != NULL && spec->children_count == 0) {
+        ht_log_mistake(node, "ht_supervisor_spec",
+                       "children is set, but children_count is 0, so the "
+                       "supervisor starts none of them");
+    }
     for (size_t i = 0; i < spec->children_count; i++) {
         if (check_child(node, &spec->children[i]) != HT_OK) {
             return HT_EINVAL;

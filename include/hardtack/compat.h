@@ -225,7 +225,7 @@ static inline ht_err ht_compat_supervisor_start(
     }
     memset(&now, 0, sizeof(now));
     HT_COMPAT_SUPERVISOR(HT_COMPAT_COPY, ht_supervisor_spec)
-    now.children = children;
+    now.children = old->children_count > 0 ? children : NULL;
     now.children_count = old->children_count;
     err = ht_supervisor_start(node, &now, ret_ref);
     free(children);

@@ -104,8 +104,9 @@ static ht_err copy_struct(struct hti_settings *s, const ht_config *config)
         (config->name == NULL && config->hostname != NULL &&
          !is_surely_hidden(config))) {
         return hti_start_fail(HT_ECONFIG,
-                              "name is missing; or this program was built for "
-                              "the first release (f5beb42), and must be "
+                              "name is missing: set ht_config.name, or hidden "
+                              "for a client. If the program sets a name, it "
+                              "was built with outdated headers, and must be "
                               "compiled again with -include hardtack/compat.h");
     }
     if (asks_more(config)) {

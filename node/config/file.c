@@ -810,7 +810,6 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
         return hti_start_fail(HT_ENOMEM, "%s", ht_strerror(HT_ENOMEM));
     }
     config->more = more;
-    config->listeners = listeners;
     config->listeners_count = 0;
     config->peers_count = 0;
     while ((listen = ht_config_next(file, "listen", listen)) != NULL) {
@@ -819,6 +818,7 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
     while ((peer = ht_config_next(file, "peer", peer)) != NULL) {
         peers[config->peers_count++] = peer->set;
     }
+    config->listeners = config->listeners_count > 0 ? listeners : NULL;
     config->peers = config->peers_count > 0 ? peers : NULL;
     *ret_config = config;
     return hti_start_fail(HT_OK, "%s", "");

@@ -93,7 +93,7 @@ static ht_err start_node(struct hti_program *program)
         listeners[config.listeners_count++] =
             (ht_listener_config){.address = address, .admin = true};
     }
-    config.listeners = listeners;
+    config.listeners = config.listeners_count > 0 ? listeners : NULL;
     config.log = hti_logger_write;
     config.log_arg = program->logger;
     /* The logger filters by level, so that SIGHUP can change it. */

@@ -30,7 +30,7 @@ def _check_link(trial: Trial, old_dials: bool, with_actors: bool) -> None:
 
 def _check_binaries(trial: Trial) -> None:
     result = run(old_binary(trial, "calculator/server"), "-1", trial.cookie, env=new_libraries(trial))
-    trial.expect(result.code == 1 and CAUSE in result.err, "an old program is not told why it fails", result.why)
+    trial.expect(result.code == 1 and "hardtack/compat.h" in result.err, "an old program is not told why it fails", result.why)
     result = run(trial.new.program, "start", "--no-config", "--name", "a", "--cookie-file", trial.cookie,
                  "--socket", trial.work / "socket", "--load", trial.old.example_plugin("calculator"))
     trial.expect(result.code == 1 and "hardtack/compat.h" in result.err, "an old plugin fails without the cause", result.why)

@@ -81,6 +81,89 @@ TEST(test_peers_without_their_count)
     log_expect(&lines, "HT-INVALID", "peers_count is 0");
 }
 
+TEST(test_listeners_without_their_count)
+{
+    config.listeners = &(ht_listener_config){.port = HT_PORT_ANY};
+    node = node_start(&config);
+    log_expect(&lines, "HT-INVALID", "listeners_count is 0");
+}
+
+TEST(test_a_file_without_listeners_is_no_mistake)
+{
+    const ht_config *loaded;
+    ht_config_file *file;
+
+    CHECK_OK(ht_config_load(NULL, NULL, &file));
+    CHECK_OK(ht_config_set(file, "node", "name", "a"));
+    CHECK_OK(ht_config_set(file, "security", "cookie_file", "cookie"));
+    CHECK_OK(ht_config_node(file, &loaded));
+    CHECK(loaded->listeners == NULL && loaded->peers == NULL);
+    ht_config_free(file);
+}
+
+TEST(test_children_without_their_count)
+{
+    ht_supervisor_spec spec = {0};
+
+    CHECK_OK(ht_supervisor_start(peer, &spec, NULL));
+    CHECK(!log_has(&lines, "HT-INVALID"));
+    spec.children = &(ht_child_spec){.id = "forgotten"};
+    CHECK_OK(ht_supervisor_start(peer, &spec, NULL));
+    log_expect(&lines, "HT-INVALID", "children_count is 0");
+}
+
+TEST(test_a_wrong_cookie_is_a_warning)
+{
+    config.cookie = OTHER_COOKIE;
+    config.log_level = HT_LOG_WARN;
+    node = node_start(&config);
+    CHECK_OK(ht_connect(node, address, NULL));
+    log_expect(&lines, "HT-NODE-UNREACHABLE", "does not know our cookie");
+}
+
+static ht_err give_up(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    return HT_EIO;
+}
+
+/* Spawns an actor, and returns when it has failed. */
+static void let_fail(const char *name, ht_actor *watcher)
+{
+    static const ht_behavior behavior = {.handle = give_up};
+    ht_actor_spec spec = {.name = name, .behavior = &behavior};
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(peer, &spec, &ref));
+    if (watcher != NULL) {
+        CHECK_OK(ht_monitor(watcher, ref, &(ht_monitor_id){0}));
+    }
+    CHECK(ht_call_wait(peer, ref, "Go", NULL, 0, PATIENCE_MS, &reply) != HT_OK);
+    ht_reply_fini(&reply);
+}
+
+TEST(test_a_failure_that_nobody_watches)
+{
+    ht_child_spec child = {
+        .actor = {.name = "supervised",
+                  .behavior = &(ht_behavior){.handle = give_up}}};
+    ht_actor *self;
+    ht_ref supervisor;
+
+    CHECK_OK(ht_attach(peer, NULL, &self));
+    let_fail("monitored", self);
+    ht_detach(self);
+    CHECK_OK(ht_supervisor_start(
+        peer, &(ht_supervisor_spec){.children = &child, .children_count = 1},
+        &supervisor));
+    CHECK_OK(ht_cast_to(peer, &(ht_dest){.name = "supervised"}, "Go", NULL, 0));
+    log_expect(&lines, "HT-SUPERVISOR-RESTART", "supervised");
+    CHECK_OK(ht_stop_wait(peer, supervisor, NULL, PATIENCE_MS));
+    CHECK(!log_has(&lines, "HT-ACTOR-FAILED"));
+    let_fail("alone", NULL);
+    log_expect(&lines, "HT-ACTOR-FAILED actor=\"alone\"", "input or output");
+}
+
 TEST(test_an_address_with_a_scheme_and_a_later_success)
 {
     node = node_start(&config);

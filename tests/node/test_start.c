@@ -31,7 +31,7 @@ TEST(test_names)
     char longer[300];
 
     c.name = NULL;
-    refused(&c, HT_ECONFIG, "name is missing");
+    refused(&c, HT_ECONFIG, "name is missing: set ht_config.name");
     c.name = "";
     refused(&c, HT_ECONFIG, "name must be printable UTF-8 without spaces");
     c.name = "a@b";

@@ -133,7 +133,7 @@ PyObject *htpy_supervise(PyObject *module, PyObject *args)
         i++;
     }
     start.spec.strategy = (ht_strategy)strategy;
-    start.spec.children = children;
+    start.spec.children = count > 0 ? children : NULL;
     start.spec.children_count = count;
     result = i == count ? start_supervisor(bridge, parent, &start) : NULL;
     free(children);
