@@ -111,15 +111,7 @@ void ht_process_warn(ht_node *node, uint64_t process, const char *line)
     struct hti_relay *relay = relay_of(node, process);
 
     if (relay != NULL) {
-        pthread_mutex_t *lock = &((struct hti_family *)node->parent_arg)->lock;
-        size_t used;
-
-        pthread_mutex_lock(lock);
-        used = strlen(relay->warnings);
-        if (line != NULL && used + strlen(line) + 1 < HTI_WARNINGS_BYTES) {
-            (void)stpcpy(stpcpy(relay->warnings + used, line), "\n");
-        }
-        pthread_mutex_unlock(lock);
+        hti_relay_warn(relay, line);
         hti_relay_unref(relay);
     }
 }

@@ -114,6 +114,18 @@ void hti_relay_try(struct hti_relay *relay)
     relay->is_trial = true;
 }
 
+void hti_relay_warn(struct hti_relay *relay, const char *line)
+{
+    size_t used;
+
+    pthread_mutex_lock(&relay->lineage->family->lock);
+    used = strlen(relay->warnings);
+    if (line != NULL && used + strlen(line) + 1 < HTI_WARNINGS_BYTES) {
+        (void)stpcpy(stpcpy(relay->warnings + used, line), "\n");
+    }
+    pthread_mutex_unlock(&relay->lineage->family->lock);
+}
+
 void hti_relay_retire(struct hti_relay *relay)
 {
     relay->wants_retirement = true;

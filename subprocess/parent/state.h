@@ -249,6 +249,8 @@ void hti_lineage_unref(struct hti_lineage *lineage);
 /* Has the agent call hti_relay_step() soon.  Any locks may be held, except that
  * of a wire's queue. */
 void hti_relay_poke(struct hti_relay *relay);
+/* Works like ht_process_warn(). */
+void hti_relay_warn(struct hti_relay *relay, const char *line);
 /* Does what is due.  Returns the milliseconds until it must be called again, or
  * 0 if it need not be. */
 uint32_t hti_relay_step(struct hti_relay *relay);
