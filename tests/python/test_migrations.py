@@ -210,9 +210,16 @@ class Migrations(Case):
 
     async def test_a_check_gives_all_verdicts_and_changes_nothing(self):
         body = "a: int = 0\nb: int = 0\nold: int = 0"
-        await self.begin(body, "--entities-alone")
+        await self.begin(body)
         await self.do(1, "self.a = 1")
         before = await self.expect("entities export order --raw", True)
+
+        # The list has each key's revision, so it also shows a write that was taken back.
+        async def versions():
+            lines = await self.expect("kv ls hardtack/entity/order/version", True, "version/")
+            return {tuple(line.split()) for line in lines.splitlines()}
+
+        keys = await versions()
         self.write("a: float = 0\nb: str = ''")
         await self.expect(
             "upgrade shop --check",
@@ -233,6 +240,7 @@ def f(self, old: int): open("migrated", "w")
         self.assertTrue((self.parent.work / "migrated").exists())
         self.assertFalse((self.parent.work / "woken").exists())
         self.assertEqual(await self.expect("entities export order --raw", True), before)
+        self.assertLessEqual(keys, await versions())
         self.assertNotIn("HT-ENTITY-CHANGED", self.parent.log())
         await self.shows(1, "old", "0")
         # Neither the version nor the form of the checked code was stored.
