@@ -226,11 +226,11 @@ def lost_entries_come_back_under_a_release(scene):
     leader.logged("HT-RAFT-LOST")
     victim.stop()
     contains(scene.run("raft", "verify", store.directory(3), code=1).err, "has lost entries")
+    victim.program = released_program()
+    store.start(3)
     for number in range(5):
         leader.run("kv", "put", "more", str(number))
     leader.run("raft", "snapshot")
-    victim.program = released_program()
-    store.start(3)
     until("it has caught up", lambda: row()["lag"] == 0)
     victim.stop()
     scene.run("raft", "verify", store.directory(3))
