@@ -59,6 +59,7 @@ enum hti_capability {
     HTI_CAP_NAMESAKES = 1 << 7, /* is told if a newer node has its name */
     HTI_CAP_USERS = 1 << 8,     /* knows metadata that names a gateway's user */
     HTI_CAP_LISTS = 1 << 9,     /* keeps lists of targets for casts */
+    HTI_CAP_VOUCHING = 1 << 10, /* knows metadata that vouches for a message */
 };
 enum hti_hello_flag {
     HTI_HELLO_HIDDEN = 1 << 0, /* a client: do not announce or redial it */

@@ -3,12 +3,11 @@
  * gateway's client.  That metadata is the mark, the user and a NUL.
  *
  * With an empty user, it says that the sender vouches for the message
- * (ht_send_vouched()).  The entities and Python actors of release 0.4.0 take
- * that for no user.
+ * (ht_send_vouched()).
  *
  * Programs never see it as metadata, and cannot set it.  It is not sent to a
- * peer or a subprocess that does not know the mark, because a worker pool there
- * would take it for the message's key. */
+ * peer or a subprocess that does not know it.  A worker pool there would take
+ * the mark for the message's key, and a handler the vouching for a user. */
 #ifndef HTI_BASE_TEXT_USER_MARK_H
 #define HTI_BASE_TEXT_USER_MARK_H
 
@@ -42,6 +41,15 @@ static inline bool hti_is_vouching(ht_bytes metadata)
 static inline ht_bytes hti_without_user(ht_bytes metadata)
 {
     return hti_user_of(metadata) == NULL ? metadata : (ht_bytes){0};
+}
+
+/* Returns what is sent of the metadata to a receiver that may be older. */
+static inline ht_bytes
+hti_metadata_for(ht_bytes metadata, bool knows_users, bool knows_vouching)
+{
+    return (hti_is_vouching(metadata) ? knows_vouching : knows_users)
+               ? metadata
+               : hti_without_user(metadata);
 }
 
 #endif /* HTI_BASE_TEXT_USER_MARK_H */

@@ -185,7 +185,7 @@ static ht_err send_message(struct hti_uplink *uplink,
     record->to.node = hti_handle_up(uplink, node);
     record->text = view->variant;
     record->data = view->args;
-    record->metadata = view->metadata;
+    record->metadata = hti_uplink_metadata(uplink, view->metadata);
     record->trace = hti_trace_part(view->trace, trace);
     err = view->input != NULL && hti_rt_is_erlang(uplink->node, node)
               ? send_as_term(uplink, *record, view)

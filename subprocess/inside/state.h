@@ -9,6 +9,7 @@
 
 #include "actor/call/cancel.h"
 #include "actor/registry/kin.h"
+#include "base/text/user_mark.h"
 #include "subprocess/inside/carried.h"
 #include "subprocess/inside/carrier.h"
 #include "subprocess/wire/message.h"
@@ -76,6 +77,15 @@ static inline ht_ref hti_ref_down(const struct hti_uplink *uplink, ht_ref ref)
 {
     return hti_is_local(uplink->node, ref) ? hti_kin_ref(uplink->node, ref.pid)
                                            : ref;
+}
+
+/* Returns what counts of a message's metadata in either direction.  An older
+ * parent passes on the vouching of a restricted node too. */
+static inline ht_bytes hti_uplink_metadata(const struct hti_uplink *uplink,
+                                           ht_bytes metadata)
+{
+    return hti_metadata_for(
+        metadata, true, uplink->node->parent_level >= HTI_LEVEL_OF_VOUCHING);
 }
 
 /* ---- actors.c ----------------------------------------------------------- */

@@ -167,14 +167,12 @@ ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg)
                                 .to = {relay->node->local_handle, pid},
                                 .text = hti_bytes_of(msg->variant),
                                 .data = msg->args,
-                                .metadata = msg->metadata,
                                 .trace =
                                     hti_trace_part(hti_msg_trace(msg), trace)};
     ht_err err;
 
-    if (hti_user_of(msg->metadata) != NULL && relay->level == 0) {
-        record.metadata = (ht_bytes){0};
-    }
+    record.metadata = hti_metadata_for(msg->metadata, relay->level > 0,
+                                       relay->level >= HTI_LEVEL_OF_VOUCHING);
     if (msg->call == NULL) {
         err = hti_wire_send(&relay->wire, &record);
     } else {

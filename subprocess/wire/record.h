@@ -22,8 +22,11 @@
 /* A program may be linked with another release than its parent.  This number
  * changes if the two could then misunderstand each other. */
 #define HTI_RECORDS_VERSION 1
-/* This number grows when a release understands more.  Release 0.3.0 sends 0. */
-#define HTI_RECORDS_LEVEL 1
+/* This number grows when a release understands more.  Release 0.3.0 sends 0,
+ * and release 0.4.0 sends 1. */
+#define HTI_RECORDS_LEVEL 2
+/* From this level on, a process knows ht_send_vouched(). */
+#define HTI_LEVEL_OF_VOUCHING 2
 
 /* The longest part of a record, which is also the longest message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)

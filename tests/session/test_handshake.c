@@ -53,7 +53,8 @@ TEST(test_two_nodes_meet)
     CHECK(b.opened.capabilities ==
           (HTI_CAP_EXTENSIONS | HTI_CAP_FRAGMENTS | HTI_CAP_FLOW |
            HTI_CAP_MEMBERS | HTI_CAP_DENIALS | HTI_CAP_RUNS |
-           HTI_CAP_NAMESAKES | HTI_CAP_USERS | HTI_CAP_LISTS));
+           HTI_CAP_NAMESAKES | HTI_CAP_USERS | HTI_CAP_LISTS |
+           HTI_CAP_VOUCHING));
     fini_pair(&a, &b);
 }
 
