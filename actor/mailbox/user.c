@@ -9,12 +9,9 @@
 #include "actor/sched/sched.h"
 #include "base/text/user_mark.h"
 
-/* This is the only metadata of a thread that is not allocated. */
-static const char vouching[] = HTI_USER_MARK "\0";
-
 static void free_user(void)
 {
-    if (hti_thread.user.data != vouching) {
+    if (!hti_is_vouching(hti_thread.user)) {
         free((void *)(uintptr_t)hti_thread.user.data);
     }
 }
@@ -43,8 +40,7 @@ ht_err ht_send_for_user(const char *user)
 void ht_send_vouched(bool on)
 {
     free_user();
-    hti_thread.user =
-        on ? (ht_bytes){vouching, sizeof(vouching)} : (ht_bytes){0};
+    hti_thread.user = on ? hti_vouching() : (ht_bytes){0};
 }
 
 static ht_bytes metadata_of(const ht_actor *self)

@@ -13,6 +13,7 @@
  * a long time. */
 #include "actor/supervise/kind.h"
 
+#include <hardtack/layer.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -101,6 +102,7 @@ child_new(ht_actor *self, const struct hti_spawn_request *request, ht_ref from)
         .birth = {.kind = kind->name,
                   .args = {child->args, request->args.len},
                   .supervised = (request->flags & HTI_SPAWN_SUPERVISED) != 0,
+                  .is_vouched = ht_is_vouched(self),
                   .end = child_end},
         .kind = kind,
         .token = request->token,

@@ -19,6 +19,7 @@
 #include "base/data/bytes.h"
 #include "base/data/trailing.h"
 #include "base/report/invalid.h"
+#include "base/text/user_mark.h"
 #include "base/text/utf8.h"
 
 #define NODE_SIZE  256
@@ -31,7 +32,7 @@ struct spawn {
     char actor[HTI_KIND_ACTOR_SIZE]; /* the name of the kind's actor */
     char on[NODE_SIZE];              /* "": any node */
     const char *method;
-    bool link, monitor, is_supervised;
+    bool link, monitor, is_supervised, is_vouched;
     uint32_t shutdown_ms; /* of a supervised child */
     uint64_t token, deadline_ns;
     uint32_t sender; /* keeps an abort behind its request */
@@ -297,6 +298,9 @@ static uint32_t aim(struct spawn *s)
         }
         return 0;
     }
+    if (s->is_vouched) {
+        s->view.metadata = hti_vouching();
+    }
     s->tried.refs[s->tried.count++] = ref;
     return ms;
 }
@@ -407,6 +411,7 @@ spawn_new(ht_node *node, const ht_remote_spec *spec, unsigned flags)
         .link = spec->link,
         .monitor = spec->monitor,
         .is_supervised = (flags & HTI_SPAWN_SUPERVISED) != 0,
+        .is_vouched = spec->vouched != 0,
         .token = request.token,
         .deadline_ns =
             hti_deadline(node, ms < HTI_SPAWN_MS_MAX ? ms : HTI_SPAWN_MS_MAX),

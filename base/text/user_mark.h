@@ -30,6 +30,12 @@ static inline const char *hti_user_of(ht_bytes metadata)
                : NULL;
 }
 
+/* Returns the metadata that vouches for a message.  It is never freed. */
+static inline ht_bytes hti_vouching(void)
+{
+    return (ht_bytes){HTI_USER_MARK "\0", sizeof(HTI_USER_MARK) + 1};
+}
+
 static inline bool hti_is_vouching(ht_bytes metadata)
 {
     const char *user = hti_user_of(metadata);

@@ -114,7 +114,11 @@ typedef struct ht_remote_spec {
      * Unlike a monitor that is set up later, this one reports the true reason
      * even if the child ends at once. */
     bool monitor;
-    uint64_t reserved[4]; /* must be zero */
+    /* If this is not 0, the program itself has written `args`, and does not
+     * pass on the bytes of a client.  A Python child then gets the values of a
+     * Pydantic model as they were sent.  See ht_send_vouched(). */
+    uint64_t vouched;
+    uint64_t reserved[3]; /* must be zero */
 } ht_remote_spec;
 
 /** The result of ht_spawn_on_async(). */

@@ -57,10 +57,19 @@ class Desk(hardtack.Actor):
         return await self.node.entity(Account, "own").show(Form(password="secret"))
 
 
+class Visit(hardtack.Actor):
+    def __init__(self, form: Form):
+        self.password = form.password
+
+    def kept(self) -> str:
+        return self.password
+
+
 def serve():
     async def main():
         async with hardtack.Node() as node:
             node.host(Account)
+            node.offer(Visit)
             node.spawn(Desk(), groups=["desks"])
             await node.serve()
 

@@ -19,7 +19,7 @@ from test_scripts import Parent
 
 try:
     import pydantic
-    from signup import Account, Desk, Form, Profile
+    from signup import Account, Desk, Form, Profile, Visit
 except ImportError:
     pydantic = None
 
@@ -135,13 +135,14 @@ class Ways(Pair):
             "kv": {"directory": folder(), "bootstrap": True},
             "gateway": {"address": "127.0.0.1", "port": "any", "public": ["account/*", "desk"]},
             "role": {"edge": {"cookie_file": cls.edge_cookie}},
-            "allow": {"edge": {"role": "edge", "targets": "desk, hardtack.entities, hardtack.raft.kv, group:* scope=hardtack.kv"}},
+            "allow": {"edge": {"role": "edge", "targets": "desk, hardtack.kind.Visit, hardtack.entities, hardtack.raft.kv, group:* scope=hardtack.kv"}},
         }
 
     @classmethod
     async def prepare(cls):
         cls.server.host(Account)
         cls.server.spawn(Desk(), name="desk")
+        cls.server.offer(Visit)
         await cls.server.ready()
         cls.gateway = int(re.search(rb"gateway=(\d+)", os.read(cls.ready, 1000))[1])
         os.close(cls.ready)
@@ -153,6 +154,18 @@ class Ways(Pair):
         await desk.keep.cast(form)
         got = [await account.show(form), await desk.show(form), await account.kept(), await desk.kept()]
         self.assertEqual(got + [item async for item in desk.repeat.stream(form)], [wanted] * 5)
+
+    async def visit(self, node, host):
+        ref = await node.spawn_on(Visit, Form(password="secret"), node=host, name=f"visit-{node.name}", timeout=PATIENCE)
+        return await node.actor(ref, Visit, timeout=PATIENCE).kept()
+
+    async def test_the_arguments_of_a_spawn(self):
+        node = await self.node()
+        await node.connect(address(self.server))
+        self.assertEqual([await self.visit(each, self.server.name) for each in (self.server, node)], [ONCE, ONCE])
+        supervisor = await node.supervise(hardtack.RemoteChild(Visit, Form(password="secret"), node=self.server.name, name="kept"))
+        self.assertEqual(await node.actor(f"{self.server.name}:kept", Visit, tries=1000, timeout=PATIENCE).kept(), ONCE)
+        await supervisor.stop()
 
     async def test_calls_casts_and_streams_of_members_and_clients(self):
         await self.check(self.server, "desk", ONCE)
@@ -171,6 +184,7 @@ class Ways(Pair):
         edge = await self.node(cookie_file=self.edge_cookie, weak_cookie=True, entities={})
         await edge.connect(address(self.server))
         await self.check(edge, f"{self.server.name}:desk", TWICE)
+        self.assertEqual(await self.visit(edge, self.server.name), TWICE)
 
     async def test_a_gateway_s_client_is_not_believed(self):
         method = shape_of(Desk).service.method("show")
@@ -193,6 +207,7 @@ class Ways(Pair):
         await until(lambda: node.members("desks"))
         await self.check(node, node.members("desks")[0], ONCE)
         self.assertEqual(await node.group("desks", Desk, timeout=PATIENCE).pass_on(), ONCE)
+        self.assertEqual(await self.visit(node, None), ONCE)
 
 
 @needs_pydantic

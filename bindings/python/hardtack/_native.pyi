@@ -42,7 +42,7 @@ _Field: TypeAlias = tuple[
     str,
 ]
 # kind, node, name, arguments
-_Remote: TypeAlias = tuple[str, str | None, str | None, bytes]
+_Remote: TypeAlias = tuple[str, str | None, str | None, bytes, bool]
 # id, ht_restart, shutdown_ms, and then the recipe, name and mailbox of a local child, or a remote one
 _Child: TypeAlias = tuple[str, int, int, Recipe | None, str | None, int, _Remote | None]
 

@@ -64,10 +64,10 @@ def _constructor(cls: type[Actor]) -> HintedMethod:
 
 
 class _Kind(Recipe):
-    def construct(self, ref: schema.Ref, arguments: bytes | None) -> Actor:
+    def construct(self, ref: schema.Ref, arguments: bytes | None, is_vouched: bool) -> Actor:
         if arguments is None:
             return self.cls.__new__(self.cls)
-        return self.cls(**_native.decode(_constructor(self.cls).request.native, arguments))
+        return self.cls(**_native.decode(_constructor(self.cls).request.native, arguments, False, False, is_vouched))
 
 
 def offer(link: Link, cls: type[Actor], name: str, limit: int, mailbox: int) -> None:
@@ -133,13 +133,14 @@ def remote(
     kind: type[Actor] | str, args: tuple[Any, ...], fields: dict[str, Any], node: str | None, name: str | None
 ) -> Remote:
     if isinstance(kind, str):
-        data = _arguments(_check_kind_name(kind), args, fields)
+        data, has_models = _arguments(_check_kind_name(kind), args, fields), False
     else:
         check_class(kind, "a kind")
-        data = _block(_constructor(kind).encode_request(args, fields))
+        constructor = _constructor(kind)
+        data, has_models = _block(constructor.encode_request(args, fields)), constructor.has_models
         kind = kind_of(kind)
     node = None if node is None else check_name(node, "a node's name")
-    return kind, node, None if name is None else _check_child_name(name), data
+    return kind, node, None if name is None else _check_child_name(name), data, has_models
 
 
 async def spawn_on(link: Link, far: Remote, ms: int, *, linked: bool) -> schema.Ref:

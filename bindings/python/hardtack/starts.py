@@ -19,7 +19,7 @@ class Origin:
     crashes = False
     shutdown_ms = 0  # of a local supervisor's child
 
-    def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
+    def construct(self, ref: Ref, arguments: bytes | None, is_vouched: bool) -> Actor:
         """Makes the object.  The arguments are None if an upgrade restores the actor."""
         raise NotImplementedError
 
@@ -48,13 +48,13 @@ class LateRunner(Runner):
         self._hook = self._start_hook(self._run_start(kind, code, data))
         self._hook.add_done_callback(self._started)
 
-    async def _construct(self, arguments: bytes | None) -> None:
+    async def _construct(self, arguments: bytes | None, is_vouched: bool = False) -> None:
         if isinstance(self.served, type):
-            self.adopt(await self._run_plain(self._origin.construct, self.ref, arguments))
+            self.adopt(await self._run_plain(self._origin.construct, self.ref, arguments, is_vouched))
 
     async def _start(self, kind: int, code: int, data: bytes) -> None:
         async with self._origin.turn():
-            await self._construct(data if kind == _native.BORN else None)
+            await self._construct(data if kind == _native.BORN else None, code == 1)
             if self.shown_as:
                 self.set_label(self.shown_as)
             await self._call_hook(self.served.on_start)

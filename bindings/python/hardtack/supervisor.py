@@ -94,7 +94,7 @@ class _LocalChild(kinds.Recipe):
         if self.is_postponed:
             self.first_start.set_result(None)
 
-    def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
+    def construct(self, ref: Ref, arguments: bytes | None, is_vouched: bool) -> Actor:
         actor = self.cls(*self._spec._args, **self._spec._fields)
         for group in self._spec._groups:
             with translated(f"{self.label} in the group {group}"):

@@ -395,6 +395,7 @@ static ht_err with_arguments(ht_actor *self,
         &room);
     if (room != NULL && message != NULL) {
         protobuf_c_message_pack(message, room);
+        (*ret_event)->code = self->birth != NULL && self->birth->is_vouched;
     }
     protobuf_c_message_free_unpacked(message, NULL);
     return *ret_event != NULL ? HT_OK : HT_ENOMEM;

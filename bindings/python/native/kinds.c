@@ -105,11 +105,13 @@ int htpy_to_remote(PyObject *tuple, void *ret_spec)
     ht_remote_spec *spec = ret_spec;
     const char *data;
     Py_ssize_t len;
+    int is_vouched;
 
-    if (!PyArg_ParseTuple(tuple, "szzy#", &spec->kind, &spec->node, &spec->name,
-                          &data, &len)) {
+    if (!PyArg_ParseTuple(tuple, "szzy#p", &spec->kind, &spec->node,
+                          &spec->name, &data, &len, &is_vouched)) {
         return 0;
     }
+    spec->vouched = is_vouched != 0;
     spec->args = data;
     spec->args_len = (size_t)len;
     return 1;

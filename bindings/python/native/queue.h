@@ -35,7 +35,7 @@
     /* The stream of the call id has room again. */                            \
     X(WRITABLE)                                                                \
     /* The node starts an actor.  id is the number of its recipe, and data has \
-     * its ref and then its arguments. */                                      \
+     * its ref and then its arguments.  code is 1 if they are vouched for. */  \
     X(BORN)                                                                    \
     /* As BORN, for a carried actor; data has its ref, its struct saved        \
      * (carry.c), code descriptors as ints, and then its state. */             \
