@@ -42,6 +42,8 @@ static void describe_field(struct types *types,
                            const ProtobufCFieldDescriptor *field,
                            Hardtack__Admin__Field *out)
 {
+    bool has_meaning = (field->flags & HTI_FIELD_HAS_MEANING) != 0;
+
     if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
         const ProtobufCMessageDescriptor *inner = field->descriptor;
 
@@ -52,9 +54,11 @@ static void describe_field(struct types *types,
 
         out->type_name = (char *)inner->name;
         add_type(types->memory, &types->enums, &types->enums_count, inner);
-    } else if (types->with_meanings &&
-               (field->flags & HTI_FIELD_HAS_MEANING) != 0) {
+    } else if (has_meaning && types->with_meanings) {
         out->type_name = (char *)field->descriptor;
+    } else if (has_meaning) {
+        /* Older nodes would take a type_name for that of a message. */
+        out->decimal = strcmp(field->descriptor, "Decimal") == 0;
     }
     out->name = (char *)field->name;
     out->number = field->id;

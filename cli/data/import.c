@@ -12,7 +12,6 @@
 #include "cli/data/batch.h"
 #include "cli/data/line.h"
 #include "cli/data/texts.h"
-#include "typed/json/json_load.h"
 #include "typed/json/json_pb.h"
 
 /* A host refuses less than this, but more might not even reach it. */
@@ -169,18 +168,16 @@ on_unset(const Hardtack__Admin__Field *field, const char *path, void *arg)
 static int take_state(struct importing *im, const struct data_line *line)
 {
     char error[JSON_PB_ERROR_MAX], why[DATA_WHY_MAX];
-    json_t *spellings = hti_json_spellings(
-        line->json, (const char *)im->lines.text.data, im->lines.text.len);
-    const struct json_pb_import how = {im->literal, on_unset, im, spellings};
+    const struct json_pb_import how = {
+        im->literal,
+        on_unset,
+        im,
+        {line->json, {im->lines.text.data, im->lines.text.len}}};
     uint8_t *data = NULL;
     size_t len = 0;
-    ht_err err =
-        spellings != NULL
-            ? hti_json_pb_import(im->description, im->page->message_type,
-                                 line->state, &how, &data, &len, error)
-            : HT_ENOMEM;
+    ht_err err = hti_json_pb_import(im->description, im->page->message_type,
+                                    line->state, &how, &data, &len, error);
 
-    json_decref(spellings);
     if (err != HT_OK) {
         return refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
     }

@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/access/target.h"
+#include "base/data/bytes.h"
 #include "cli/send/message.h"
 #include "typed/json/base64.h"
 #include "typed/json/delimited.h"
@@ -311,9 +312,10 @@ static int encode(struct message *in)
     char error[JSON_PB_ERROR_MAX] = "";
     uint8_t *data = NULL, *block = NULL;
     size_t len = 0, block_len = 0;
-    ht_err err =
-        (in->canonical ? hti_json_pb_encode_canonical : hti_json_pb_encode)(
-            in->description, method->input, in->json, &data, &len, error);
+    ht_err err = hti_json_pb_encode_parsed(
+        in->description, method->input, in->json,
+        (struct json_pb_source){in->json, hti_bytes_of(in->cli.arguments[2])},
+        in->canonical, &data, &len, error);
 
     if (err != HT_OK) {
         return cli_fail("the arguments of %s do not fit %s: %s", method->name,

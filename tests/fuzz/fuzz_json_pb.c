@@ -40,8 +40,9 @@ static void check_canonical(const char *name, const uint8_t *data, size_t size)
                                          error) == HT_OK);
     text = json_dumps(once, JSON_COMPACT);
     read = json_loadb(text, hti_json_shorten(text), JSON_ALLOW_NUL, NULL);
-    require(hti_json_pb_encode_canonical(types, name, read, &bytes, &len,
-                                         error) == HT_OK);
+    require(hti_json_pb_encode_parsed(types, name, read,
+                                      (struct json_pb_source){0}, true, &bytes,
+                                      &len, error) == HT_OK);
     require(hti_json_pb_decode_canonical(types, name, bytes, len, &again,
                                          error) == HT_OK);
     require(json_equal(once, again));

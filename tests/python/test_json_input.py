@@ -2,13 +2,19 @@
 # ruff: noqa: RUF012
 """The JSON that calls and imports take for Python's types, and what an import says about its file."""
 
+import asyncio
 import dataclasses
 import json
 import os
+import re
+import urllib.request
 from decimal import Decimal
 
 import hardtack
+from harness.web import WebSocket
 from support import CLI, PATIENCE, Case, folder, run, until
+
+DIGITS = ["12.50", "0.10000000000000001", "-0", "1E+3", "18446744073709551615", "9007199254740993.0", "1" * 30, "7"]
 
 
 @dataclasses.dataclass
@@ -37,14 +43,17 @@ class Order(hardtack.Entity, shards=2):
     def echo(self, channels: list[str] = ["mail"], note: str | None = "none", line: Line | None = Line()) -> str:  # noqa: B006, B008
         return repr((channels, note, line and line.tags))
 
+    def add(self, amounts: list[Decimal], name: str = "") -> str:
+        return " ".join(map(str, amounts))
+
     def plan(self, after: float) -> None:
         self.post(self.node.entity(Absent, "1").tell, after=after)
 
 
 class JsonInput(Case):
-    async def start(self):
+    async def start(self, **settings):
         self.work = folder()
-        self.shop = await self.node(entities_alone=True, admin_socket=str(self.work / "socket"))
+        self.shop = await self.node(entities_alone=True, admin_socket=str(self.work / "socket"), **settings)
         self.shop.host(Order)
 
     async def command(self, *words, status=0, stream=None):
@@ -87,12 +96,32 @@ class JsonInput(Case):
 
     async def test_numbers_for_decimals_keep_their_digits(self):
         await self.start()
-        digits = ["12.50", "0.10000000000000001", "-0", "1E+3", "18446744073709551615", "9007199254740993.0", "1" * 30, "7"]
-        lines = ",".join(f'{{"tags":["1 \\" 2"],"price":{text}}}' for text in digits)
+        lines = ",".join(f'{{"tags":["1 \\" 2"],"price":{text}}}' for text in DIGITS)
         order, _ = await self.imported(f'{{"weight":2.5,"lines":[{lines}],"rates":{{"3":1.10,"b":null}},"total":"4.0"}}')
-        self.assertEqual([str(line.price) for line in order.lines], digits)
+        self.assertEqual([str(line.price) for line in order.lines], DIGITS)
         self.assertEqual(repr((order.rates, order.total, order.weight)), repr(({"3": Decimal("1.10"), "b": None}, Decimal("4.0"), 2.5)))
         self.assertIn("note: expected a string", await self.imports('{"id":1,"state":{"note":1.5}}', status=1))
+
+    async def test_numbers_for_decimals_in_a_call(self):
+        ready, told = os.pipe()
+        self.addCleanup(os.close, ready)
+        await self.start(ready_fd=told, gateway={"address": "127.0.0.1", "port": "any", "public": ["order/*"]})
+        await self.shop.ready()
+        port = int(re.search(rb"gateway=(\d+)", os.read(ready, 1000))[1])
+        request, wanted = f'{{"amounts":[{",".join(DIGITS)}]}}', {"value": " ".join(DIGITS)}
+
+        def by_gateway():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/call/order/1/Add", request.encode(), PATIENCE) as answer:
+                by_http = json.load(answer)
+            client = WebSocket(port)
+            with client.sock:
+                client.frame(1, f'{{"timeout_ms":60000,"payload":{request},"type":"call","msg_id":"1","to":"order/1","method":"Add"}}'.encode())
+                return [by_http, client.get()["payload"]]
+
+        self.assertEqual(await asyncio.to_thread(by_gateway), [wanted, wanted])
+        for form in [], ["--canonical"]:
+            self.assertEqual(json.loads(await self.command("call", *form, "order/1", "Add", request)), wanted)
+        self.assertIn("name: expected a string", await self.command("call", "order/1", "Add", '{"name":1}', status=1, stream="stderr"))
 
     async def test_a_value_without_its_box(self):
         await self.start()

@@ -75,15 +75,27 @@ hti_json_pb_decode(const Hardtack__Admin__Description *description,
                    json_t **ret_value,
                    char error[JSON_PB_ERROR_MAX]);
 
-/* Works as hti_json_pb_encode(), but always reads a Struct or a Value by
- * protobuf's mapping. */
+/* The text from which a value was parsed.  With it, a Decimal may be given as a
+ * number, whose digits are then taken from the text. */
+struct json_pb_source {
+    /* This is what hti_json_load() has made of the text with
+     * JSON_REJECT_DUPLICATES.  It is the value or contains it, or it is NULL if
+     * there is no text. */
+    const json_t *root;
+    ht_bytes text;
+};
+
+/* Works as hti_json_pb_encode(), for a value whose source is known.  If
+ * is_canonical, it always reads a Struct or a Value by protobuf's mapping. */
 HT_MUSTUSE ht_err
-hti_json_pb_encode_canonical(const Hardtack__Admin__Description *description,
-                             const char *type_name,
-                             const json_t *value,
-                             uint8_t **ret_data,
-                             size_t *ret_len,
-                             char error[JSON_PB_ERROR_MAX]);
+hti_json_pb_encode_parsed(const Hardtack__Admin__Description *description,
+                          const char *type_name,
+                          const json_t *value,
+                          struct json_pb_source source,
+                          bool is_canonical,
+                          uint8_t **ret_data,
+                          size_t *ret_len,
+                          char error[JSON_PB_ERROR_MAX]);
 /* Decodes a message to protobuf's canonical JSON.  The value is no object if
  * the type is a well-known type such as Timestamp.  An Any is written as an
  * ordinary message.  Returns HT_EARGS also for a value that the mapping cannot
@@ -125,9 +137,7 @@ struct json_pb_import {
                      const char *path,
                      void *arg);
     void *arg;
-    /* The result of hti_json_spellings(), or NULL.  With it, a Decimal may be
-     * given as a number. */
-    const json_t *spellings;
+    struct json_pb_source source;
 };
 /* Works as hti_json_pb_encode_exact(), with these options. */
 HT_MUSTUSE ht_err

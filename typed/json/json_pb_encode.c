@@ -638,6 +638,7 @@ static ht_err encode(struct json_pb *ctx,
     if (message != NULL) {
         err = put_message(ctx, message, value, &out);
     }
+    json_decref(ctx->spellings);
     hti_bytes_put(&out, "", 0); /* so that data is not NULL */
     if (err == HT_OK && out.failed) {
         err = HT_ENOMEM;
@@ -664,15 +665,20 @@ ht_err hti_json_pb_encode(const Hardtack__Admin__Description *description,
 }
 
 ht_err
-hti_json_pb_encode_canonical(const Hardtack__Admin__Description *description,
-                             const char *type_name,
-                             const json_t *value,
-                             uint8_t **ret_data,
-                             size_t *ret_len,
-                             char error[JSON_PB_ERROR_MAX])
+hti_json_pb_encode_parsed(const Hardtack__Admin__Description *description,
+                          const char *type_name,
+                          const json_t *value,
+                          struct json_pb_source source,
+                          bool is_canonical,
+                          uint8_t **ret_data,
+                          size_t *ret_len,
+                          char error[JSON_PB_ERROR_MAX])
 {
-    struct json_pb ctx = {
-        .description = description, .forms = JSON_PB_MAPPING, .error = error};
+    struct json_pb ctx = {.description = description,
+                          .forms =
+                              is_canonical ? JSON_PB_MAPPING : JSON_PB_BOTH,
+                          .source = source,
+                          .error = error};
 
     return encode(&ctx, type_name, value, ret_data, ret_len);
 }
@@ -700,6 +706,7 @@ ht_err hti_json_pb_import(const Hardtack__Admin__Description *description,
     struct json_pb ctx = {.description = description,
                           .exact = true,
                           .import = how,
+                          .source = how->source,
                           .error = error};
 
     return encode(&ctx, type_name, value, ret_data, ret_len);

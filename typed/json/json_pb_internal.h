@@ -35,6 +35,8 @@ struct json_pb {
     bool canonical; /* the decoder writes protobuf's JSON mapping */
     bool exact;     /* a field is present exactly if protobuf-c would send it */
     const struct json_pb_import *import; /* NULL: the JSON is that of a call */
+    struct json_pb_source source;
+    json_t *spellings; /* of the source, once a Decimal has needed them */
     char *error;
 };
 
@@ -82,7 +84,7 @@ hti_json_pb_double(struct json_pb *ctx, const json_t *value, double *ret);
  * given as `value`, if that is empty; `values` has the value of each field. The
  * second returns whether the message is a box, and the value its content.  The
  * third returns the digits of a number that is given for a Decimal, or else
- * `value`. */
+ * `value`, also if memory is short. */
 void hti_json_pb_mark_empty(struct json_pb *ctx,
                             const MESSAGE *message,
                             const FIELD *field,
@@ -91,7 +93,7 @@ void hti_json_pb_mark_empty(struct json_pb *ctx,
 bool hti_json_pb_lacks_box(const struct json_pb *ctx,
                            const MESSAGE *message,
                            const json_t *value);
-const json_t *hti_json_pb_decimal(const struct json_pb *ctx,
+const json_t *hti_json_pb_decimal(struct json_pb *ctx,
                                   const FIELD *field,
                                   const json_t *value);
 

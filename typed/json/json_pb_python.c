@@ -88,14 +88,20 @@ bool hti_json_pb_lacks_box(const struct json_pb *ctx,
            !(json_is_null(value) && message->fields[0]->repeated);
 }
 
-const json_t *hti_json_pb_decimal(const struct json_pb *ctx,
+const json_t *hti_json_pb_decimal(struct json_pb *ctx,
                                   const FIELD *field,
                                   const json_t *value)
 {
-    const json_t *digits =
-        ctx->import != NULL && strcmp(field->type_name, "Decimal") == 0
-            ? hti_json_spelling(ctx->import->spellings, value)
-            : NULL;
+    const json_t *digits;
 
+    if ((!json_is_number(value) && !hti_json_is_wide(value)) ||
+        (!field->decimal && strcmp(field->type_name, "Decimal") != 0)) {
+        return value;
+    }
+    if (ctx->spellings == NULL && ctx->source.root != NULL) {
+        ctx->spellings = hti_json_spellings(
+            ctx->source.root, ctx->source.text.data, ctx->source.text.len);
+    }
+    digits = hti_json_spelling(ctx->spellings, value);
     return digits != NULL ? digits : value;
 }

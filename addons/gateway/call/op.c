@@ -302,9 +302,7 @@ struct gw_op *gw_op_new(struct gw_client *client,
 
     if (op != NULL) {
         op->client = client;
-        op->in = *in;
-        in->root = NULL;
-        in->bytes = NULL;
+        op->in = gw_message_take(in);
         op->answerer = answerer;
     }
     return op;

@@ -65,10 +65,9 @@ put_described(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
                                                       : json_object();
     uint8_t *data = NULL;
     size_t len = 0;
-    ht_err err = (op->client->canonical ? hti_json_pb_encode_canonical
-                                        : hti_json_pb_encode)(
-        op->service->description, op->method->input, value, &data, &len,
-        reason);
+    ht_err err = hti_json_pb_encode_parsed(
+        op->service->description, op->method->input, value, op->in.source,
+        op->client->canonical, &data, &len, reason);
 
     json_decref(value);
     if (err == HT_OK) {

@@ -90,9 +90,7 @@ static bool login(struct gw_client *client, struct gw_message *in)
             : HT_OK;
 
     if (err == GW_LOGIN_WAITS) {
-        client->login_wait->in = *in;
-        in->root = NULL;
-        in->bytes = NULL;
+        client->login_wait->in = gw_message_take(in);
         client->conn->paused = true;
         return false;
     }

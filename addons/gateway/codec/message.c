@@ -237,20 +237,34 @@ set_type(uint64_t type, struct gw_message *m, char reason[GW_REASON_MAX])
     }
 }
 
+/* The message keeps the text, because only the method's description tells
+ * whether a number is a Decimal, which needs its digits. */
 static ht_err parse(ht_bytes text,
                     size_t flags,
+                    struct gw_message *m,
                     json_t **ret_value,
                     char reason[GW_REASON_MAX])
 {
     json_error_t why;
+    void *copy;
 
     *ret_value = hti_json_load(text.len > 0 ? text.data : "", text.len,
                                flags | JSON_REJECT_DUPLICATES, &why);
-    return *ret_value != NULL ? HT_OK
-           : json_error_code(&why) == json_error_out_of_memory
-               ? HT_ENOMEM
-               : gw_fail(reason, HT_EARGS, "not JSON: %s at byte %d", why.text,
-                         why.position);
+    if (*ret_value == NULL) {
+        return json_error_code(&why) == json_error_out_of_memory
+                   ? HT_ENOMEM
+                   : gw_fail(reason, HT_EARGS, "not JSON: %s at byte %d",
+                             why.text, why.position);
+    }
+    copy = malloc(text.len);
+    if (copy == NULL) {
+        json_decref(*ret_value);
+        *ret_value = NULL;
+        return HT_ENOMEM;
+    }
+    memcpy(copy, text.data, text.len);
+    m->source = (struct json_pb_source){*ret_value, {copy, text.len}};
+    return HT_OK;
 }
 
 /* ---- JSON --------------------------------------------------------------- */
@@ -402,7 +416,8 @@ ht_err gw_message_from_http(const struct gw_http_message *request,
     begin(ret_message);
     ret_message->type = request->type;
     if (err == HT_OK && request->body.len > 0) {
-        err = parse(request->body, JSON_DECODE_ANY, &payload, reason);
+        err = parse(request->body, JSON_DECODE_ANY, ret_message, &payload,
+                    reason);
         if (err == HT_OK &&
             json_object_set_new_nocheck(options, "payload", payload) != 0) {
             err = HT_ENOMEM;
@@ -494,7 +509,7 @@ read_protobuf(ht_bytes data, struct gw_message *m, char reason[GW_REASON_MAX])
         return gw_fail(reason, HT_EARGS, "\"text\" is not UTF-8, or has a NUL");
     }
     if (m->payload == GW_PAYLOAD_JSON) {
-        ht_err err = parse(m->data, 0, &m->root, reason);
+        ht_err err = parse(m->data, 0, m, &m->root, reason);
 
         m->json = m->root;
         if (err != HT_OK || !json_is_object(m->json)) {
@@ -520,16 +535,26 @@ ht_err gw_message_read(enum gw_encoding encoding,
     if (encoding == GW_PB) {
         return read_protobuf(data, ret_message, reason);
     }
-    err = parse(data, 0, &object, reason);
+    err = parse(data, 0, ret_message, &object, reason);
     return err != HT_OK ? err : read_object(object, ret_message, reason);
+}
+
+struct gw_message gw_message_take(struct gw_message *message)
+{
+    struct gw_message taken = *message;
+
+    message->root = NULL;
+    message->bytes = NULL;
+    message->source = (struct json_pb_source){0};
+    return taken;
 }
 
 void gw_message_fini(struct gw_message *message)
 {
     json_decref(message->root);
     free(message->bytes);
-    message->root = NULL;
-    message->bytes = NULL;
+    free((void *)(uintptr_t)message->source.text.data);
+    (void)gw_message_take(message);
 }
 
 void gw_message_set_plain(struct gw_message *message, ht_bytes data)

@@ -13,6 +13,7 @@
 #include <jansson.h>
 
 #include "addons/gateway/gateway.pb-c.h"
+#include "typed/json/json_pb.h"
 
 #define GW_TYPE(name) HARDTACK__GATEWAY__TYPE__##name
 
@@ -91,6 +92,7 @@ struct gw_message {
     /* The memory that the fields of a message point to after it was read. */
     json_t *root;
     uint8_t *bytes;
+    struct json_pb_source source; /* of `json`, with a copy of the text */
 };
 
 /* Reads what a client sent.  It refuses whatever the protocol does not define,
@@ -118,6 +120,9 @@ HT_MUSTUSE ht_err gw_message_from_http(const struct gw_http_message *request,
                                        struct gw_message *ret_message,
                                        char reason[GW_REASON_MAX]);
 void gw_message_fini(struct gw_message *message);
+/* Returns a copy that owns the message's memory.  The fields of the original
+ * stay valid as long as the copy is. */
+struct gw_message gw_message_take(struct gw_message *message);
 
 /* Writes a message; free() *ret_data.  JSON is a single line.  HT_ENOMEM;
  * HT_EINVAL: a text is not UTF-8. */
