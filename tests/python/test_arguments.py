@@ -135,7 +135,7 @@ class Ways(Pair):
             "kv": {"directory": folder(), "bootstrap": True},
             "gateway": {"address": "127.0.0.1", "port": "any", "public": ["account/*", "desk"]},
             "role": {"edge": {"cookie_file": cls.edge_cookie}},
-            "allow": {"edge": {"role": "edge", "targets": "desk, visit-*, hardtack.kind.Visit, hardtack.entities, hardtack.raft.kv, group:* scope=hardtack.kv"}},
+            "allow": {"edge": {"role": "edge", "targets": "desk, visit-*, hardtack.kind.visit, hardtack.entities, hardtack.raft.kv, group:* scope=hardtack.kv"}},
         }
 
     @classmethod
