@@ -525,7 +525,9 @@ with_policies(struct end *a, const char *of_a, struct end *b, const char *of_b)
 
 TEST(test_the_policy_is_obeyed)
 {
-    static const struct {
+    /* From OpenSSL 3.5 on, a node keeps the order of the policy's groups. */
+    const bool keeps_order = OpenSSL_version_num() >= 0x30500000;
+    const struct {
         const char *dialler, *acceptor, *suite;
         int group; /* 0: any */
     } rows[] = {
@@ -536,8 +538,10 @@ TEST(test_the_policy_is_obeyed)
         {"Ciphersuites=" AES_256, "Ciphersuites=" AES_256, AES_256, 0},
         {"Ciphersuites=" AES_256, "Ciphersuites=" AES_256 "\nGroups=P-384",
          AES_256, NID_secp384r1},
-        {"Groups=P-384:P-256:X25519", NULL, AES_128, NID_X25519},
-        {"Groups=P-384:ffdhe2048:P-256", NULL, AES_128, NID_X9_62_prime256v1},
+        {"Groups=P-384:P-256:X25519", NULL, AES_128,
+         keeps_order ? 0 : NID_X25519},
+        {"Groups=P-384:ffdhe2048:P-256", NULL, AES_128,
+         keeps_order ? 0 : NID_X9_62_prime256v1},
         {"Groups=P-384", NULL, AES_128, NID_secp384r1},
         {"Groups=ffdhe2048", "Groups=ffdhe2048", AES_128, NID_ffdhe2048},
     };
