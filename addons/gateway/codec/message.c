@@ -262,8 +262,10 @@ static ht_err parse(ht_bytes text,
         *ret_value = NULL;
         return HT_ENOMEM;
     }
+    m->source.root = *ret_value;
+    m->source.text.len = text.len;
+    m->source.text.data = copy;
     memcpy(copy, text.data, text.len);
-    m->source = (struct json_pb_source){*ret_value, {copy, text.len}};
     return HT_OK;
 }
 
