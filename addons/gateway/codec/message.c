@@ -256,7 +256,7 @@ static ht_err parse(ht_bytes text,
                    : gw_fail(reason, HT_EARGS, "not JSON: %s at byte %d",
                              why.text, why.position);
     }
-    copy = malloc(text.len);
+    copy = malloc(text.len + 1);
     if (copy == NULL) {
         json_decref(*ret_value);
         *ret_value = NULL;
