@@ -356,7 +356,7 @@ static ht_err give_back(ht_actor *self, const ht_msg *msg, ht_call call)
                        .to = ht_self(self),
                        .id = passed != NULL ? passed->id : 0,
                        .text = hti_bytes_of(msg->variant), .data = msg->args,
-                       .metadata = msg->metadata,
+                       .metadata = hti_uplink_metadata(uplink, msg->metadata),
                        .trace = hti_trace_part(hti_msg_trace(msg), trace));
     } else if (ht_forward(self, call,
                           &(ht_dest){.ref = {HTI_KIN_HANDLE, self->self_pid}},
