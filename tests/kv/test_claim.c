@@ -80,4 +80,21 @@ TEST(test_a_member_that_waits_for_a_third_holds_up_nobody)
     CHECK(!hts_table_claim_yields(&newer, "a", &older));
 }
 
+/* Both have yielded to the store 3 on the node "c", which has gone.  Either of
+ * them may be the first to notice. */
+TEST(test_a_third_store_does_not_change_the_order_of_two)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        struct hts_table_claim right = {
+            .id = 2, .created_ms = 2, .yielded_to = 3};
+        struct hts_table_claim stray = {
+            .id = 1, .created_ms = 1, .yielded_to = 2};
+
+        right.rival[0] = (i & 1) != 0 ? 'c' : '\0';
+        stray.rival[0] = (i & 2) != 0 ? 'c' : '\0';
+        CHECK(hts_table_claim_yields(&stray, "b", &right));
+        CHECK(!hts_table_claim_yields(&right, "a", &stray));
+    }
+}
+
 CHECK_MAIN(NULL, NULL)

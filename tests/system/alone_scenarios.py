@@ -189,8 +189,10 @@ def a_node_on_another_database_serves_nothing(scene):
     put(on_raft, "motd")
     on_raft.run("connect", older.address())
     older.logged("HT-KV-RIVAL")
+    for _ in range(3):  # The other node asks again meanwhile, and must not take the place of the one that is yielding.
+        newer.run("call", "hardtack.kv", "Get", '{"key": "motd"}', code=1)
     on_raft.stop()
-    equal(get(older, "motd"), "x")
+    equal((get(older, "motd"), "HT-KV-NO-RIVAL" in newer.log()), ("x", False))
 
 
 @scenario

@@ -56,18 +56,23 @@ bool hts_table_claim_precedes(const struct hts_table_claim *a,
     return a->since != b->since ? a->since > b->since : a->applied > b->applied;
 }
 
-/* The lower rank has precedence by the third rule. */
+static bool has_yielded(const struct hts_table_claim *a,
+                        const struct hts_table_claim *to)
+{
+    return a->yielded_to == to->id;
+}
+
+/* The lower rank has precedence by the fourth rule. */
 static int rank_of(const struct hts_table_claim *claim)
 {
     return (claim->yielded_to != 0) + (claim->rival[0] != '\0');
 }
 
-/* Whether the fourth rule speaks for a, if both claims have the same rank. */
+/* Whether the fifth rule speaks for a, if both claims have the same rank. */
 static bool was_first(const struct hts_table_claim *a,
                       const struct hts_table_claim *b)
 {
-    return a->yielded_to == 0 ? a->serving_ms > b->running_ms
-                              : b->yielded_to == a->id;
+    return a->yielded_to == 0 && a->serving_ms > b->running_ms;
 }
 
 bool hts_table_claim_yields(const struct hts_table_claim *own,
@@ -76,6 +81,9 @@ bool hts_table_claim_yields(const struct hts_table_claim *own,
 {
     if (own->id == other->id && own->since != other->since) {
         return other->since > own->since;
+    }
+    if (has_yielded(own, other) != has_yielded(other, own)) {
+        return has_yielded(own, other);
     }
     if (other->rival[0] != '\0' && strcmp(other->rival, node) != 0) {
         return false;

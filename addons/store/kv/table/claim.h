@@ -4,12 +4,15 @@
  * says of itself for that purpose.  The first rule that applies decides:
  *
  * 1. Of two copies, the one that was restored later has precedence.
- * 2. A member that is yielding to a third member makes nobody yield.
- * 3. A member that has never yielded has precedence over one that has, and that
+ * 2. A member yields to the store to which it first yielded, unless the other
+ *    has done the same with ours.  So the two keep their order when both have
+ *    to yield to a third store for a while.
+ * 3. A member that is yielding to a third member makes nobody yield.
+ * 4. A member that has never yielded has precedence over one that has, and that
  *    over one that is yielding now.
- * 4. If neither has yielded, one that served before the other started has
- *    precedence.  Otherwise a member yields to the store it last yielded to.
- * 5. The older store has precedence, or the copy with the longer log.
+ * 5. If neither has yielded, one that served before the other started has
+ *    precedence.
+ * 6. The older store has precedence, or the copy with the longer log.
  *
  * Beside a member on Raft or of release 0.4.0, only the first and the last rule
  * apply, because that member applies no others.  A store on Raft counts as
@@ -33,7 +36,7 @@ struct hts_table_claim {
     /* The times since the member's start, and since it first served.  They are
      * durations, so the clocks of two nodes need not agree. */
     uint64_t running_ms, serving_ms; /* serving_ms 0: it has never served */
-    uint64_t yielded_to; /* the store to which it has last yielded; 0: none */
+    uint64_t yielded_to; /* the first store to which it yielded; 0: none */
     char rival[HT_RAFT_NAME_MAX]; /* the node to which it is yielding, or "" */
 };
 

@@ -250,11 +250,9 @@ static void take_rival(struct hts_table_rivals *rivals,
     }
     member->withdrawn = rival != NULL;
     rivals->unrivalled = rival == NULL;
-    if (rival != NULL) {
-        rivals->rival = *rival;
-        rivals->yielded_to = rival->claim.id;
-    } else {
-        rivals->rival = (struct hts_table_question){0};
+    rivals->rival = rival != NULL ? *rival : (struct hts_table_question){0};
+    if (rivals->yielded_to == 0) {
+        rivals->yielded_to = rivals->rival.claim.id;
     }
 }
 
