@@ -31,6 +31,7 @@ struct hti_attachment {
     int fd;
     unsigned epoch; /* the node's: see hti_rt_begin_epoch() */
     long thread_id;
+    bool is_main; /* The thread is the first one of the process. */
     /* It has the thread's deadlines and descriptors.  Unlike the actor's home,
      * it does not change when the actor is stolen. */
     struct hti_sched *sched;
@@ -391,6 +392,7 @@ static ht_err attachment_new(ht_node *node, struct hti_attachment **ret)
         free(at);
         return HT_EIO;
     }
+    at->is_main = at->thread_id == getpid();
     pthread_mutex_init(&at->lock, NULL);
     hti_cond_init(&at->changed);
     *ret = at;
@@ -455,11 +457,26 @@ ht_err ht_attach(ht_node *node, const ht_actor_spec *given, ht_actor **ret_self)
     return HT_OK;
 }
 
+/* Another thread may receive while the main one is still spawning actors. */
+void hti_attachment_listen(const struct hti_attachment *at)
+{
+    const ht_node *node = at->handle.node;
+
+    if (at->is_main && is_alive(at) && node->remote != NULL &&
+        node->remote->started != NULL) {
+        node->remote->started(node->remote_arg);
+    }
+}
+
 int ht_attach_fd(const ht_actor *self)
 {
-    return self != NULL && self->index == 0
-               ? ((const struct hti_attachment *)(const void *)self)->fd
-               : -1;
+    const struct hti_attachment *at = (const void *)self;
+
+    if (self == NULL || self->index != 0) {
+        return -1;
+    }
+    hti_attachment_listen(at);
+    return at->fd;
 }
 
 void ht_detach(ht_actor *self)

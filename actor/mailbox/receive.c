@@ -51,6 +51,9 @@ begin(const struct hti_entry *entry, struct hti_wait *wait, const char *what)
     if (self == NULL) {
         return entry->entered != NULL ? HT_ECANCELLED : HT_EINVAL;
     }
+    if (entry->entered != NULL) {
+        hti_attachment_listen(entry->entered);
+    }
     err = hti_layer_answers(self) ? HT_EINVAL
                                   : hti_wait_init(wait, self->node, what);
     if (err == HT_OK) {

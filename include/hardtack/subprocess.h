@@ -14,7 +14,9 @@
  * joins the parent, and ignores the name, the cookies, the listeners and the
  * peers in its configuration.  The program is ready when ht_run() or
  * ht_program_announce() says so, or when it first calls ht_node_run() or
- * ht_node_poll().  The parent stops it with SIGTERM. */
+ * ht_node_poll().  If its main thread is attached, that thread's first receive
+ * or call of ht_attach_fd() has the same effect.  The parent stops it with
+ * SIGTERM. */
 #ifndef HARDTACK_SUBPROCESS_H
 #define HARDTACK_SUBPROCESS_H
 

@@ -394,6 +394,13 @@ static void on_writable(void *arg, uint64_t node, uint64_t pid, uint64_t bytes)
     (void)arg, (void)node, (void)pid, (void)bytes;
 }
 
+static void on_started(void *arg)
+{
+    const struct hti_uplink *uplink = arg;
+
+    hti_uplink_ready(uplink->node);
+}
+
 const struct hti_remote_ops hti_uplink_remote_ops = {
     .cast = on_cast,
     .cast_many = on_cast_many,
@@ -418,4 +425,5 @@ const struct hti_remote_ops hti_uplink_remote_ops = {
     .writable = on_writable,
     .count = on_count,
     .load = on_load,
+    .started = on_started,
 };

@@ -104,12 +104,35 @@ def an_attached_thread_is_listed(scene):
     contains(scene.run("actors", "--node", f"127.0.0.1:{port}", "--cookie-file", scene.cookie).out, f"thread {server.pid}")
 
 
+def as_a_subprocess(scene, program, args=""):
+    return scene.node("host", config=scene.write("host.conf", f"[security]\ncookie_file = {scene.cookie}\n"
+                                                              f"[subprocess guest]\nprogram = {program}\n{args}\n"))
+
+
+@scenario
+def an_attached_thread_serves_in_a_subprocess(scene):
+    """The program never calls ht_run().  An upgrade must also find it ready."""
+    node = as_a_subprocess(scene, build(scene, ROOT / "examples/hello/attached.c"))
+    client = scene.write("client.c", (ROOT / "examples/hello/client.c").read_text().replace("4697", str(node.port)).replace("ship", "host"))
+    client = build(scene, Path(client))
+    equal(run(scene, client).stdout, "Ahoy!\n")
+    node.run("upgrade", "guest")
+    equal(run(scene, client).stdout, "Ahoy!\n")
+
+
 # ---- libuv
 
 def ask(port, name):
     with socket.create_connection(("127.0.0.1", port), LIMIT_S) as client:
         client.sendall(name.encode() + b"\n")
         return client.makefile().readline().strip()
+
+
+@scenario
+def a_libuv_server_is_ready_in_a_subprocess(scene):
+    needs(scene, "libuv")
+    node = as_a_subprocess(scene, build(scene, EXAMPLES / "libuv/server.c", "-luv"), f"args = a {scene.cookie}")
+    contains(node.run("actors").out, "thread ")
 
 
 @scenario
