@@ -8,6 +8,7 @@
 
 #include <hardtack/carry.h>
 #include <hardtack/kind.h>
+#include <hardtack/layer.h>
 
 #include "actor/lifecycle/slot.h"
 #include "subprocess/inside/carry.h"
@@ -21,7 +22,8 @@ struct cell {
     uint32_t sent;  /* to its friend */
     ht_ref friend;  /* gets a message for each Tell and Ask */
     bool rolled_back;
-    ht_ref from; /* of the latest message */
+    ht_ref from;  /* of the latest message */
+    bool vouched; /* for the latest message */
 };
 
 /* What the cells of all processes do, and have done. */
@@ -73,6 +75,7 @@ cell_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     c->last[args[0]] = args[1];
     c->count++;
     c->from = ht_msg_from(msg);
+    c->vouched = ht_is_vouched(self);
     if (strcmp(method, "Tell") == 0) {
         err = ht_cast(ht_actor_node(self), c->friend, "N", next, sizeof(next));
     } else if (strcmp(method, "Ask") == 0 && cells.waits) {

@@ -157,6 +157,33 @@ TEST(test_a_stashed_call_moves_and_an_open_call_fails)
     assert_int_equal(x_in(new)->from.pid, caller.ref.pid);
 }
 
+/* Returns whether the successor finds a cast vouched that was stashed. */
+static bool is_vouched_after_its_return(void)
+{
+    const uint32_t args[2] = {1, 1};
+
+    ht_send_vouched(true);
+    CHECK_OK(ht_cast(old->node, ht_find(old->node, "x"), "Stash", args,
+                     sizeof(args)));
+    ht_send_vouched(false);
+    settle();
+    upgrade();
+    run(300);
+    assert_int_equal(x_in(new)->last[1], 1);
+    return x_in(new)->vouched;
+}
+
+TEST(test_a_returned_message_stays_vouched)
+{
+    CHECK(is_vouched_after_its_return());
+}
+
+TEST(test_no_vouching_is_returned_to_an_older_parent)
+{
+    old->node->parent_level = 1;
+    CHECK(!is_vouched_after_its_return());
+}
+
 TEST(test_other_actors_of_the_old_process_reach_the_successor)
 {
     const uint32_t args[2] = {1, 1};
