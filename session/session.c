@@ -577,11 +577,6 @@ ht_bytes hti_session_rest(const struct hti_session *session)
     return session->rest;
 }
 
-void hti_session_continue(struct hti_session *session, uint64_t now_ms)
-{
-    session->received_ms = now_ms;
-}
-
 size_t hti_session_target(struct hti_session *session, uint8_t **ret_into)
 {
     if (session->state == HTI_SESSION_CLOSED) {

@@ -289,9 +289,6 @@ HT_MUSTUSE ht_err hti_session_receive(struct hti_session *session,
  * stops at the end of the handshake.  This returns the bytes that it did not
  * consume, which point into the caller's buffer. */
 ht_bytes hti_session_rest(const struct hti_session *session);
-/* Notes that a new connection carries the session, so that the peer's silence
- * counts from now. */
-void hti_session_continue(struct hti_session *session, uint64_t now_ms);
 /* In the middle of a large frame, writes where its next bytes can be read to
  * without a copy, and returns the room there.  Call hti_session_filled() after
  * the read.  If it returns 0, use hti_session_receive() instead. */
@@ -311,7 +308,8 @@ bool hti_session_set_times(struct hti_session *session,
                            uint32_t heartbeat_ms,
                            uint32_t silence_ms);
 /* Restarts the count of the peer's silence.  The owner calls this while it does
- * not read the connection, or judges the silence itself. */
+ * not read the connection or judges the silence itself, and when a new
+ * connection carries the session. */
 void hti_session_heard(struct hti_session *session, uint64_t now_ms);
 /* Sends pings and checks time-outs.  Call it again at *ret_deadline_ms.
  * HT_ETIMEDOUT: the handshake took too long, or the peer is dead. */

@@ -313,7 +313,7 @@ void hti_link_mended(struct hti_link *link)
         /* Silence counts from now. */
         atomic_store_explicit(&link->heard_ms, link->now_ms,
                               memory_order_relaxed);
-        hti_session_continue(link->session, link->now_ms);
+        hti_session_heard(link->session, link->now_ms);
         hti_log(
             hti_rt_log(c->node), HT_LOG_DEBUG, "HT-NODE-RESUMED",
             "name=\"%s\" ms=%llu", link->name,
