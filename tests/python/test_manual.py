@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
 from support import BUILD, CLI, ROOT, Case, folder, run, until
 
@@ -89,6 +90,9 @@ class Manual(Case):
         return (await until(lambda: (self.work / "port").exists() and (self.work / "port").read_text())).strip()
 
     async def end(self, process):
+        """The programs print before they call serve(), and until then Ctrl-C raises KeyboardInterrupt."""
+        status = Path(f"/proc/{process.pid}/status")
+        await until(lambda: int(re.search(r"SigCgt:\s*(\w+)", status.read_text())[1], 16) >> (signal.SIGHUP - 1) & 1)
         process.send_signal(signal.SIGINT)
         self.assertEqual(await process.wait(), 0)
 
