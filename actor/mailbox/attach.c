@@ -462,8 +462,7 @@ void hti_attachment_listen(const struct hti_attachment *at)
 {
     const ht_node *node = at->handle.node;
 
-    if (at->is_main && is_alive(at) && node->remote != NULL &&
-        node->remote->started != NULL) {
+    if (at->is_main && node->remote != NULL && node->remote->started != NULL) {
         node->remote->started(node->remote_arg);
     }
 }
@@ -475,7 +474,14 @@ int ht_attach_fd(const ht_actor *self)
     if (self == NULL || self->index != 0) {
         return -1;
     }
-    hti_attachment_listen(at);
+    /* The thread enters the actor, so that the node is not freed meanwhile. */
+    if (*place_of(self) != NULL) {
+        HTI_ENTER(self);
+
+        if (self != NULL) {
+            hti_attachment_listen(at);
+        }
+    }
     return at->fd;
 }
 

@@ -74,8 +74,8 @@ ht_err hti_attachment_wait(struct hti_attachment *attachment,
 const ht_event *hti_attachment_keep(struct hti_attachment *attachment,
                                     const ht_event *event);
 
-/* Is told that the thread is about to wait for messages.  If it is the main
- * thread of a subprocess, the program is then ready. */
+/* The thread calls this while it is inside, before it waits for messages.  If
+ * it is the main thread of a subprocess, the program is then ready. */
 void hti_attachment_listen(const struct hti_attachment *attachment);
 
 /* Returns whether a callback has called ht_detach().  It is for the thread

@@ -133,7 +133,8 @@ HT_API HT_MUSTUSE ht_err ht_attach(ht_node *node,
  * from ht_attach().  It is readable while ht_receive_any(self, 0, ...) would
  * return something, and after the actor's end.  At times it is readable for an
  * event that was cancelled since.  Only watch the descriptor; do not read or
- * close it.
+ * close it.  In a subprocess, a call by the main thread also reports the
+ * program as ready, so spawn its actors first.
  */
 HT_API int ht_attach_fd(const ht_actor *self);
 
