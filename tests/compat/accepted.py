@@ -41,8 +41,12 @@ def _first_version(file: Path) -> str | None:
     return run("git", "show", f"{words[-2]}:{words[-1]}", cwd=ROOT).out if words else None
 
 
+def file_of(release: Release) -> Path:
+    return HERE / f"accepted/{release.commit}.txt"
+
+
 def read(release: Release) -> dict[str, list[str]]:
-    file = HERE / f"accepted/{release.commit}.txt"
+    file = file_of(release)
     if not file.exists():
         return {}
     text, first = file.read_text(), _first_version(file)

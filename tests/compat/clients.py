@@ -5,7 +5,7 @@ from pathlib import Path
 
 from harness import ROOT, Skipped
 from harness.process import must, run
-from old_scripts import expect_success, mixed_build
+from old_scripts import expect_success, mixed_build, old_pytest
 from releases import Tree
 from trial import Trial
 
@@ -13,9 +13,9 @@ from trial import Trial
 JAVASCRIPT_CASES = ("calls:", "input: an error", "table:", "subscribe: a gap", "stream: all items", "handle: results",
                     "protobuf: stubs", "token: it is renewed")
 MANUAL_CASE = "package: the tarball"  # It installs the package, and runs the programs of the manual.
-GRPC_SCENARIOS = ("interoperability", "interoperability_by_tls", "errors_have_their_statuses", "each_call_has_its_own_rights",
-                  "deadlines_and_cancels_reach_the_actor", "other_nodes_groups_and_their_health",
-                  "descriptors_mean_what_the_protos_do", "browsers_keep_http_1")
+GRPC_SCENARIOS = {"calls.py": ("interoperability", "interoperability_by_tls", "errors_have_their_statuses", "each_call_has_its_own_rights",
+                               "deadlines_and_cancels_reach_the_actor", "other_nodes_groups_and_their_health"),
+                  "reflection.py": ("descriptors_mean_what_the_protos_do",), "peers.py": ("browsers_keep_http_1",)}
 
 
 def _tree_with_client(trial: Trial, name: str, client: Tree) -> Path:
@@ -46,7 +46,12 @@ def check_grpc(trial: Trial) -> None:
     if not (Path(python).exists() and run(python, "-c", "import grpc, hpack, google.protobuf").ok):
         raise Skipped("it needs python3-grpcio, python3-hpack and python3-protobuf")
     build = mixed_build(trial, "build", python=trial.new)
-    runner, *suite = ["system/run.py", "--suite", "grpc"] if trial.release.is_0_4_or_later else ["grpc/run.py"]
-    more = ["http_2_can_be_preferred"] * trial.release.is_0_4_or_later
-    expect_success(trial, "the release's gRPC clients fail",
-                   [python, trial.old.root / "tests" / runner, *suite, "--build", build, *GRPC_SCENARIOS, *more])
+    files = {name: file for file, names in GRPC_SCENARIOS.items() for name in names}
+    if trial.release.is_0_4_or_later:
+        files["http_2_can_be_preferred"] = "peers.py"
+    if trial.release.is_0_5_or_later:
+        command = old_pytest(trial, build, *(f"tests/grpc/{file}::{name}" for name, file in files.items()))
+    else:
+        runner, *suite = ["system/run.py", "--suite", "grpc"] if trial.release.is_0_4_or_later else ["grpc/run.py"]
+        command = [python, trial.old.root / "tests" / runner, *suite, "--build", build, *files]
+    expect_success(trial, "the release's gRPC clients fail", command)

@@ -39,3 +39,16 @@ def ledger(trial: Trial, tree: Tree, args: str) -> Plugin:
 def system_plugin(trial: Trial, name: str, args: str = "") -> Plugin:
     """A plugin of tests/system, compiled for the release.  So later nodes load an old binary."""
     return Plugin(_plugin(trial, trial.old, ROOT / f"tests/system/plugins/{name}_plugin.c"), args)
+
+
+def old_plugin(trial: Trial, name: str, args: str = "") -> Plugin:
+    """A plugin of this folder, compiled for the release."""
+    return Plugin(_plugin(trial, trial.old, HERE / f"{name}_plugin.c"), args)
+
+
+def old_program(trial: Trial, name: str, libraries: Tree) -> list[str | Path]:
+    """Returns the command that runs a C program of this folder, compiled for the release, on the libraries of that tree."""
+    program = trial.work / name
+    if not program.exists():
+        must("gcc", *trial.old.includes, "-o", program, HERE / f"{name}.c", f"-L{trial.old.build}", "-lhardtack")
+    return ["env", f"LD_LIBRARY_PATH={libraries.build}", program]

@@ -72,7 +72,7 @@ class Node:
         return f"127.0.0.1:{self.port}"
 
     def start(self, tree: Tree, peers: Sequence["Node"] = (), *, kv: str | None = None,
-              plugins: Sequence[Plugin] = (), security: str = "", more: str = "") -> "Node":
+              plugins: Sequence[Plugin] = (), security: str = "", more: str = "", election: str = "2s") -> "Node":
         """The node dials those peers that run.  With kv, even an empty one, it is a member of a store."""
         trial, self.tree = self.trial, tree
         text = CONFIG.format(name=self.name, socket=self.socket, cookie=trial.cookie, security=security,
@@ -80,7 +80,7 @@ class Node:
                              entities=", ledger/*, row/*, order/*" * trial.release.has_entities,
                              clients="allow" if trial.release.is_first and tree == trial.old else "clients")
         if kv is not None:
-            text += f"[kv]\ndirectory = {self.store}\nelection = 2s\nsegment_bytes = 1MiB\n{kv}\n"
+            text += f"[kv]\ndirectory = {self.store}\nelection = {election}\nsegment_bytes = 1MiB\n{kv}\n"
         text += "".join(f"[peer {peer.name}]\naddress = {peer.address}\n" for peer in peers if peer.port and peer is not self)
         for number, (path, args) in enumerate(plugins):
             text += f"[plugin p{number}]\npath = {path}\n" + (f"args = {args}\n" if args else "")
@@ -95,6 +95,10 @@ class Node:
         if not (found := await_ready(launch)):
             raise Failed(f"{self.name} does not start: {self.said().strip()[-500:]}")
         _, self.port, self.web_port = found
+
+    def start_unready(self, tree: Tree) -> None:
+        """Starts the node with its last configuration, and does not wait for it."""
+        self.tree, self.process = tree, self.trial.spawn([tree.program, "start", "-c", self.home / "conf"], self.log)
 
     def install(self, *command: str | Path) -> str:
         """Makes the command the program of the subprocess "app", from its next start or upgrade on.  Returns its section."""

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from harness import Skipped
+from harness import ROOT, Skipped
 from harness.process import Command, run
 from releases import Tree
 from trial import Trial
@@ -18,6 +18,12 @@ def mixed_build(trial: Trial, name: str, python: Tree) -> Path:
     for part, tree in ("bin", trial.new), ("examples", trial.old), ("tests", trial.old), ("python", python):
         (build / part).symlink_to(tree.build / part)
     return build
+
+
+def old_pytest(trial: Trial, build: Path, *tests: str) -> Command:
+    """Returns the command that runs tests of the release on a mixed build."""
+    (build / "flags").symlink_to(trial.new.build / "flags")
+    return [ROOT / "scripts/pytest", "--no-build", f"--build={build}", *(trial.old.root / test for test in tests)]
 
 
 def expect_success(trial: Trial, text: str, command: Command, env: Mapping[str, str] | None = None) -> None:

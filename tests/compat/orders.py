@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The data of the entities of python_orders.py: what the hosts remember of their types, their exports, and their copies as JSON."""
+"""The data of the entities in Python: what the hosts remember of their types, their exports, and their copies as JSON."""
 import json
 from typing import Any
 
@@ -110,6 +110,35 @@ def check_forms(trial: Trial) -> None:
         node.must("entities", "unpost", "payer/stuck", str(row["number"]), "-t", "60s")
     trial.expect(all(row["ending"] for row in _posts(node, "payer/stuck")), "a post of the release cannot be cancelled")
     node.stop()
+
+
+def check_traits(trial: Trial) -> None:
+    """The new version must judge each change by the defaults, the None and the sets that the release has recorded."""
+    node = Node(trial, "a")
+
+    def install(tree: Tree, code: str) -> str:
+        return node.install(*tree.python("python_traits.py"), code)
+
+    def check_code(tree: Tree, code: str, program: Tree) -> None:
+        node.start(tree, kv="bootstrap = yes", more="[entities]\nlease = 20s\nchanges = strict\n" + install(tree, code))
+        shown = _call(node, "crate/one", "Fill" if code == "first" else "Show")
+        trial.expect(shown == "7 None [2, 2] {5}", f"{code}: crate/one has another state", shown)
+        for option in "--check", "--strict":
+            result = node.cli("upgrade", "app", option, "-t", "60s", tree=program)
+            trial.expect(result.ok, f"{code}: `hardtack upgrade {option}` of the other version fails", result.why)
+        node.stop()
+
+    def await_refusal(code: str, words: str) -> None:
+        install(trial.new, code)
+        node.start_unready(trial.new)
+        until(f"the new node says: {words}", lambda: words in node.said())
+        node.stop()
+
+    check_code(trial.old, "first", trial.new)
+    await_refusal("default", "the default of size has changed")
+    await_refusal("required", "label as None")
+    await_refusal("set", "marks as a list")
+    check_code(trial.new, "added", trial.old)
 
 
 def _import(trial: Trial, node: Node, kind: str, text: str, *words: str) -> None:

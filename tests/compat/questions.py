@@ -98,6 +98,11 @@ output  entities export ledger/imported
 status  entities pause ledger
 status  entities resume ledger
 """
+COMMANDS_OF_0_5 = """\
+status  status --check
+status  ping --cluster hardtack
+output  entities import ledger --literal --json
+"""
 LAST_COMMAND = "status  disconnect b@localhost"  # The other commands need that node.
 EXPORT = b'{"id": "imported", "state": {"lines": ["one"]}}\n'
 
@@ -112,11 +117,11 @@ def _parsed(text: str) -> Any:
 
 
 def commands(node: Node, program: Tree) -> dict[str, Seen]:
-    seen = {}
-    lines = COMMANDS + COMMANDS_OF_0_4 * node.trial.release.is_0_4_or_later + LAST_COMMAND
+    seen, release = {}, node.trial.release
+    lines = COMMANDS + COMMANDS_OF_0_4 * release.is_0_4_or_later + COMMANDS_OF_0_5 * release.is_0_5_or_later + LAST_COMMAND
     for line in lines.replace("FAR", node.trial.far("b@localhost")).splitlines():
         kept, *args = line.split()
-        if not node.trial.release.has_entities and re.search("ledger|entities|primes", line):
+        if not release.has_entities and re.search("ledger|entities|primes", line):
             continue
         result = node.cli(*(str(node.home / "file") if word == "FILE" else word for word in args),
                           tree=program, stdin=EXPORT if "import" in args else TRANSACTION)
@@ -163,6 +168,8 @@ def _requests(node: Node) -> dict[str, Seen]:
         ask("/call/ledger/web/Add?age_ms=1", {"text": "once"}, {"Idempotency-Key": "k"}, exact=True)
         ask("/call/hardtack.operator/Posts", {"type": "ledger"}, bearer)
         ask("/call/hardtack.dashboard/Actors", {"system": True})
+    if node.trial.release.is_0_5_or_later:
+        ask("/readyz?strict")
     for path in "/healthz", "/readyz", "/metrics", "/dashboard", "/events?group=news", "/nothing":
         ask(path)
     return seen

@@ -25,11 +25,14 @@ class Release:
     has_bindings: bool = False
     # It has kinds, carried actors, `members`, a store in PostgreSQL, and the commands for backups and for the data of entities.
     is_0_4_or_later: bool = False
+    # It has attached threads, notices a member's lost files and entries, and runs its tests with pytest.
+    is_0_5_or_later: bool = False
 
 
 # A break is accepted only if this release had it already.  That stays so after later releases.
 BASELINE = Release("b7a53ca", has_entities=True)
-RELEASES = (Release("ce817272", has_entities=True, has_bindings=True, is_0_4_or_later=True),  # 0.4.0
+RELEASES = (Release("c5e65bc6", has_entities=True, has_bindings=True, is_0_4_or_later=True, is_0_5_or_later=True),  # 0.5.0
+            Release("ce817272", has_entities=True, has_bindings=True, is_0_4_or_later=True),  # 0.4.0
             Release("f02cd00b", has_entities=True, has_bindings=True),  # 0.3.0
             BASELINE,  # 0.2.0
             Release("d1b0815"),  # 0.1.0
@@ -98,7 +101,7 @@ def build(release: Release, cache: Path) -> Tree:
             _unpack(release.commit, root)
             (root / "needed.mk").write_text(NEEDED)
             made = run("make", "-f", "Makefile", "-f", "needed.mk", f"-j{len(os.sched_getaffinity(0))}", "compared",
-                       "BUILD=build/debug", "CC=gcc", "CFLAGS=-O0", "SAN=", "WERROR=", cwd=root, limit_s=1500)
+                       "BUILD=build/debug", "CC=gcc", "CFLAGS=-O0", "SAN=", "WERROR=", "WARN=", cwd=root, limit_s=1500)
             if not made.ok:
                 raise Failed(f"{release.commit} does not build: {made.err[-1000:]}")
             (root / "built").touch()

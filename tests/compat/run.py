@@ -23,6 +23,7 @@ import clients
 import cpp
 import data
 import headers
+import losses
 import mixed
 import orders
 import planted
@@ -33,6 +34,7 @@ import settings
 import stores
 import subprocesses
 import symbols
+import wire
 from harness import ROOT, Failed, Skipped
 from harness.node import copy_files
 from harness.process import interrupt
@@ -61,6 +63,9 @@ PARTS = (Part("entities", data.check_entities, lambda release: release.has_entit
              ("members", stores.check_members), ("postgres", stores.check_postgres), ("backups", stores.check_backups),
              ("forms", orders.check_forms), ("exports", orders.check_exports), ("copies", orders.check_copies),
              ("kinds", actors.check_kinds), ("carried", actors.check_carried))),
+         *(Part(name, check, lambda release: release.is_0_5_or_later) for name, check in (
+             ("traits", orders.check_traits), ("attached", wire.check_attached), ("children", wire.check_children),
+             ("newest", losses.check_newest_file), ("lost", losses.check_lost_member))),
          Part("answers", answers.check),
          Part("store", data.check_store),
          Part("examples", examples.check),
@@ -146,10 +151,12 @@ def main() -> int:
     os.umask(0o022)  # a node refuses files that others may write
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, lambda *_: interrupt())
+    needed = [release for _, release in chosen]
+    if any(accepted.file_of(release).exists() for release in needed):
+        needed.append(BASELINE)  # It must have each break that a list accepts.
     # One release is tried while the next one is built.
     with ThreadPoolExecutor(1) as builder, ThreadPoolExecutor(AT_ONCE) as pool:
-        builds = {release: builder.submit(build, release, given.cache.resolve())
-                  for release in dict.fromkeys([*(release for _, release in chosen), BASELINE])}
+        builds = {release: builder.submit(build, release, given.cache.resolve()) for release in dict.fromkeys(needed)}
         results = Counter(pool.map(lambda job: judge_in_folder(job[0], job[1], builds, new), chosen))
     skipped = f", {results['skipped']} skipped" if results["skipped"] else ""
     print(f"{results['passed']} passed, {results['failed']} failed{skipped}")
