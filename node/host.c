@@ -43,7 +43,7 @@ static void prepare(void)
     stay_loaded();
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     hti_openssl_watch_exit();
-    (void)OPENSSL_atexit(on_cleanup);
+    hti_openssl_before_cleanup(on_cleanup);
     (void)pthread_atfork(NULL, NULL, on_fork);
 }
 

@@ -51,9 +51,18 @@ static void on_fork(void)
     atomic_store(&users, has_entered);
 }
 
+void hti_openssl_before_cleanup(void (*handler)(void))
+{
+#if OPENSSL_VERSION_MAJOR < 4
+    (void)OPENSSL_atexit(handler);
+#else
+    (void)handler;
+#endif
+}
+
 static void watch(void)
 {
-    (void)OPENSSL_atexit(on_cleanup);
+    hti_openssl_before_cleanup(on_cleanup);
     (void)pthread_atfork(NULL, NULL, on_fork);
 }
 

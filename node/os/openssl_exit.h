@@ -2,7 +2,7 @@
 /* openssl_exit.h - keeps Hardtack's threads out of OpenSSL once that has begun
  * to clean up.
  *
- * OpenSSL frees its tables in an exit handler, while other threads still run.
+ * OpenSSL 3 frees its tables in an exit handler, while other threads still run.
  * If Hardtack is its first user, that handler is turned off (node/host.c).
  * Otherwise it cannot be, so the cleanup first waits here for the threads that
  * may be using OpenSSL.  They then sleep until the process has ended.
@@ -10,6 +10,10 @@
  * Thread: only those that Hardtack has started. */
 #ifndef HTI_NODE_OS_OPENSSL_EXIT_H
 #define HTI_NODE_OS_OPENSSL_EXIT_H
+
+/* Lets OpenSSL's cleanup call the handler first.  It does nothing with OpenSSL
+ * 4, which has no such hook, and does not clean up by itself. */
+void hti_openssl_before_cleanup(void (*handler)(void));
 
 /* Call it before starting a thread that uses the functions below. */
 void hti_openssl_watch_exit(void);
