@@ -15,6 +15,8 @@
 #include "node/http/libcurl.h"
 #include "node/os/openssl_exit.h"
 
+#ifdef HTI_WITH_LIBCURL
+
 /* The limit of all lines of a response's head together. */
 #define HEAD_BYTES_MAX     65536
 
@@ -532,3 +534,5 @@ void hti_http_client_free(struct hti_http_client *c)
     }
     free(c);
 }
+
+#endif /* HTI_WITH_LIBCURL */

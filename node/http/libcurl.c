@@ -11,6 +11,8 @@
 #include "base/report/setting.h"
 #include "node/os/shared_library.h"
 
+#ifdef HTI_WITH_LIBCURL
+
 /* This release was the first to take a certificate from memory. */
 #define VERSION_MIN      0x074700
 #define VERSION_MIN_TEXT "7.71"
@@ -273,3 +275,5 @@ hti_curl_use_proxy(CURL *easy, const char *proxy, char *why, size_t why_len)
     set = HTI_CURL_SET(easy, PROXY, proxy != NULL ? proxy : "");
     return taken(set || proxy == NULL, "proxies", why, why_len);
 }
+
+#endif /* HTI_WITH_LIBCURL */

@@ -6,9 +6,12 @@
 #ifndef HTI_NODE_HTTP_LIBCURL_H
 #define HTI_NODE_HTTP_LIBCURL_H
 
-#include <curl/curl.h>
-
 #include "node/http/client.h"
+#include "node/http/no_client.h"
+
+#ifdef HTI_WITH_LIBCURL
+
+#include <curl/curl.h>
 
 #define HTI_CURL_FUNCTIONS(X)                                                  \
     X(global_init)                                                             \
@@ -60,4 +63,5 @@ HT_MUSTUSE ht_err hti_curl_use_proxy(CURL *easy,
                                      char *why,
                                      size_t why_len);
 
+#endif /* HTI_WITH_LIBCURL */
 #endif /* HTI_NODE_HTTP_LIBCURL_H */

@@ -57,6 +57,21 @@ def exit_in_a_callback(scene):
 
 
 @scenario
+def the_core_builds_without_the_headers_of_libcurl(scene):
+    """The compiler sees all of the system's headers but those.  The program's own objects replace those of the archive."""
+    flags = ["-nostdinc", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}"]
+    searched = run(scene, "cc", "-E", "-v", "-xc", "/dev/null").stderr.partition("<...>")[2]
+    for number, folder in enumerate(line.strip() for line in searched.splitlines() if line.startswith(" /")):
+        (copy := Path(scene.path(f"include{number}"))).mkdir()
+        for name in set(os.listdir(folder)) - {"curl"}:
+            (copy / name).symlink_to(Path(folder, name))
+        flags += ["-isystem", copy]
+    libraries = [line.split()[2] for line in run(scene, "ldd", scene.build + "/libhardtack.so").stdout.splitlines() if "=>" in line]
+    program = build(scene, HOSTS / "host.c", *flags, *ROOT.glob("node/http/*.c"), links=[scene.build + "/libhardtack.a", *libraries])
+    contains(run(scene, program, "lack-libcurl").stderr, "built without libcurl's headers")
+
+
+@scenario
 def a_child_is_told_that_its_node_is_dead(scene):
     equal(run(scene, host(scene), "fork-with-threads").stderr.count("HT-NODE-DEAD"), 1)
 

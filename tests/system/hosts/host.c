@@ -183,6 +183,17 @@ static void keep_a_message(void)
     ht_node_free(node);
 }
 
+/* ---- a build without libcurl -------------------------------------------- */
+
+static void lack_libcurl(void)
+{
+    start(count);
+    MUST(!ht_call_wait(node, ref, "Ask", NULL, 0, HT_INFINITE, &reply));
+    ht_node_free(node);
+    config.trace_collector = "http://collector.invalid";
+    MUST(ht_node_start(&config, &node) == HT_ECONFIG);
+}
+
 int main(int argc, char **argv)
 {
     if (strcmp(argv[1], "exit-while-busy") == 0) {
@@ -193,6 +204,8 @@ int main(int argc, char **argv)
         fork_with_threads();
     } else if (strcmp(argv[1], "fork-without-threads") == 0) {
         fork_without_threads();
+    } else if (strcmp(argv[1], "lack-libcurl") == 0) {
+        lack_libcurl();
     } else {
         keep_a_message();
     }
