@@ -238,8 +238,9 @@ ht_err hti_cookies_check(const struct hti_cookies *cookies, const char *what)
         }
         return hti_start_fail(
             HT_ECONFIG,
-            "%s: cookie %zu is weak: only what `hardtack cookie` makes "
-            "cannot be guessed; weak_cookie accepts this one",
+            "%s: cookie %zu is weak: only what `hardtack cookie` or "
+            "`openssl rand -hex 32` makes cannot be guessed; "
+            "weak_cookie accepts this one",
             what, i + 1);
     }
     return HT_OK;

@@ -202,6 +202,7 @@ TEST(test_cookie_files)
     refused(&c, HT_ECONFIG, "holds no cookie");
     write_file(path, "short\n", 0600);
     refused(&c, HT_ECONFIG, "cookie 1 is weak");
+    refused(&c, HT_ECONFIG, "`openssl rand -hex 32`");
     write_file(path, COOKIE "\nshort\n", 0600);
     refused(&c, HT_ECONFIG, "cookie 2 is weak");
     write_file(path, "1\n2\n3\n4\n5\n6\n7\n8\n9\n0\n1\n2\n3\n4\n5\n6\n7\n",
