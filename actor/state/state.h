@@ -26,6 +26,12 @@
 #ifndef HTI_ACTOR_STATE_STATE_H
 #define HTI_ACTOR_STATE_STATE_H
 
+/* A static analyser may define neither of these macros. */
+#if defined(__SIZEOF_POINTER__) &&                                             \
+    (__SIZEOF_POINTER__ != 8 || !defined(__linux__))
+#error "Hardtack needs 64-bit Linux"
+#endif
+
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/queue.h>
