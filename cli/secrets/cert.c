@@ -166,7 +166,7 @@ static int read_ca(const char *directory, X509 **ret_cert, EVP_PKEY **ret_key)
         EVP_PKEY_free(key);
         return cli_fail("%s is not the key of ca.pem", path);
     }
-    if (X509_cmp_current_time(X509_get0_notAfter(cert)) < 0) {
+    if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(cert), time(NULL)) <= 0) {
         X509_free(cert);
         EVP_PKEY_free(key);
         return cli_fail("the authority in %s has expired, so nobody would "
@@ -278,28 +278,30 @@ static bool set_serial(X509 *cert)
 static X509 *new_cert(const char *name, long days, EVP_PKEY *key, X509 *issuer)
 {
     X509 *cert = X509_new();
-    X509_NAME *subject;
+    X509_NAME *subject = X509_NAME_new();
 
-    if (cert == NULL || X509_set_version(cert, X509_VERSION_3) != 1 ||
-        !set_serial(cert) ||
+    if (cert == NULL || subject == NULL ||
+        X509_set_version(cert, X509_VERSION_3) != 1 || !set_serial(cert) ||
         X509_gmtime_adj(X509_getm_notBefore(cert), -BACKDATE_SEC) == NULL ||
         X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL) ==
             NULL ||
         X509_set_pubkey(cert, key) != 1) {
         goto fail;
     }
-    subject = X509_get_subject_name(cert);
     /* A common name has at most 64 characters.  Nothing checks it. */
     if (X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8,
                                    (const unsigned char *)name,
                                    strlen(name) > 64 ? 64 : -1, -1, 0) != 1 ||
+        X509_set_subject_name(cert, subject) != 1 ||
         X509_set_issuer_name(cert, issuer != NULL
                                        ? X509_get_subject_name(issuer)
                                        : subject) != 1) {
         goto fail;
     }
+    X509_NAME_free(subject);
     return cert;
 fail:
+    X509_NAME_free(subject);
     X509_free(cert);
     return NULL;
 }

@@ -38,16 +38,17 @@ static inline X509 *make_cert(EVP_PKEY *key,
 {
     static long serial = 1;
     X509 *cert = X509_new();
-    X509_NAME *name;
+    X509_NAME *name = X509_NAME_new();
 
     ASN1_INTEGER_set(X509_get_serialNumber(cert), serial++);
     X509_set_version(cert, 2);
     X509_gmtime_adj(X509_getm_notBefore(cert), -10L * 86400);
     X509_gmtime_adj(X509_getm_notAfter(cert), 86400L * days);
     X509_set_pubkey(cert, key);
-    name = X509_get_subject_name(cert);
     X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC,
                                (const unsigned char *)common_name, -1, -1, 0);
+    X509_set_subject_name(cert, name);
+    X509_NAME_free(name);
     X509_set_issuer_name(cert,
                          X509_get_subject_name(ca == NULL ? cert : ca->cert));
     if (ca == NULL) {
@@ -154,6 +155,7 @@ static inline void set_tls_policy(const char *lines)
                "[ssl]\nsystem_default=policy\n[policy]\n%s\n",
                lines != NULL ? lines : "MinProtocol=None");
     CHECK(NCONF_load_bio(conf, text, NULL) == 1);
+    CONF_modules_finish(); /* OpenSSL 4 would keep the earlier policy. */
     CHECK(CONF_modules_load(conf, NULL, 0) == 1);
     NCONF_free(conf);
     BIO_free(text);
