@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # `make help` lists the targets.  To override: CC, CFLAGS, CPPFLAGS, LDFLAGS, BUILD,
-# SAN, WERROR=1, PREFIX, LIBDIR, DESTDIR, V=1.  CROSS=aarch64-linux-gnu- builds for
-# another processor with the tools of that prefix.
+# SAN, WERROR=1, IPSEC_MB=no, PREFIX, LIBDIR, DESTDIR, V=1.  CROSS=aarch64-linux-gnu-
+# builds for another processor with the tools of that prefix.
 #
 # Other settings than those of the last build compile everything again.  But `make install`,
 # and any target with AS_BUILT=1, keeps the settings that its command line does not name.
@@ -12,7 +12,6 @@ SOVER   := 0
 ifdef CROSS
 CC      := $(CROSS)gcc
 CXX     := $(CROSS)g++
-AR      := $(CROSS)ar
 endif
 CC      ?= cc
 PKG_CONFIG ?= $(CROSS)pkg-config

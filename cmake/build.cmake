@@ -17,6 +17,22 @@ if(several)
   set(type RELWITHDEBINFO)
 endif()
 string(JOIN " " compiler ${CMAKE_C_COMPILER_LAUNCHER} ${CMAKE_C_COMPILER} ${CMAKE_C_COMPILER_ARG1})
+# A toolchain file gives these apart from the flags.  They become part of the compiler's command, which make also asks for its linker.
+foreach(setting TARGET EXTERNAL_TOOLCHAIN)
+  if(CMAKE_C_COMPILER_${setting} AND CMAKE_C_COMPILE_OPTIONS_${setting})
+    string(APPEND compiler " ${CMAKE_C_COMPILE_OPTIONS_${setting}}${CMAKE_C_COMPILER_${setting}}")
+  endif()
+endforeach()
+if(CMAKE_SYSROOT)
+  string(APPEND compiler " --sysroot=${CMAKE_SYSROOT}")
+endif()
+# A toolchain file sets pkg-config's variables only while CMake configures, and make runs later.
+set(environment)
+foreach(name PKG_CONFIG_PATH PKG_CONFIG_LIBDIR PKG_CONFIG_SYSROOT_DIR)
+  if(DEFINED ENV{${name}})
+    list(APPEND environment "${name}=$ENV{${name}}")
+  endif()
+endforeach()
 set(flags "${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${type}}")
 set(link_flags "${flags} ${CMAKE_SHARED_LINKER_FLAGS} ${CMAKE_SHARED_LINKER_FLAGS_${type}}")
 
@@ -33,7 +49,7 @@ endif()
 
 # The options of an outer make must not reach this one.  The lock keeps two targets
 # from compiling the same file at once.  PB_EX would be the examples' protobuf code.
-set(make ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS --unset=MFLAGS --unset=MAKELEVEL
+set(make ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS --unset=MFLAGS --unset=MAKELEVEL ${environment}
   ${HARDTACK_FLOCK} ${PROJECT_BINARY_DIR}/make.lock
   ${HARDTACK_MAKE} -s -j${jobs} -C ${PROJECT_SOURCE_DIR} BUILD=${build} FETCHED=${PROJECT_BINARY_DIR}/deps
   "CC=${compiler}" "CFLAGS=${flags}" "LDFLAGS=${link_flags}" PKG_CONFIG=${PKG_CONFIG_EXECUTABLE} SAN= WERROR= PB_EX=)

@@ -3,8 +3,17 @@
 
 DEPS     := libevent_extra libevent_core libevent_pthreads libssl libcrypto libsodium libprotobuf-c
 CLI_DEPS := jansson
-# Intel's Multi-Buffer library, where there is one for the processor that is built for: see node/tls/aes.h.
-IPSEC_MB := $(shell $(CC) -shared -o /dev/null -include intel-ipsec-mb.h -xc /dev/null -lIPSec_MB 2>/dev/null && echo yes)
+# The compiler is asked for its binary tools, because those in PATH may be for another processor.  A tool that the user has set stays.
+tool = $(if $(filter default undefined,$(origin $(1))),$(or $(shell $(CC) -print-prog-name=$(2) 2>/dev/null),$(2)),$($(1)))
+AR      := $(call tool,AR,ar)
+NM      := $(call tool,NM,nm)
+OBJCOPY := $(call tool,OBJCOPY,objcopy)
+# This command joins objects into one.  It ignores LD, which some environments set to a compiler.
+JOIN    := $(call tool,,ld) -r
+# Intel's Multi-Buffer library is large, and is faster only than an OpenSSL before 3.1; see node/tls/aes.h.
+IPSEC_MB ?= $(shell ! $(PKG_CONFIG) --atleast-version=3.1 libcrypto 2>/dev/null && \
+                    $(CC) -shared -o /dev/null -include intel-ipsec-mb.h -xc /dev/null -lIPSec_MB 2>/dev/null && echo yes)
+override IPSEC_MB := $(filter-out no 0,$(IPSEC_MB))
 WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes \
         -Wmissing-prototypes -Wundef -Wvla -Wswitch-enum -Wformat=2 \
         -Wpointer-arith -Wcast-align -Wwrite-strings $(if $(WERROR),-Werror)
@@ -37,8 +46,8 @@ $(subst $$,$$$$,$(strip $($(1))))
 endef
 
 endef
-FLAGS_TEXT := \# $(VERSION) $(OWN_FLAGS) $(TUNE) $(WARN) $(IPSEC_MB) $(TREE) \
-              $(foreach name,CC CXX CFLAGS CPPFLAGS LDFLAGS SAN WERROR TOOLCHAIN,$(call recorded,$(name)))
+FLAGS_TEXT := \# $(VERSION) $(OWN_FLAGS) $(TUNE) $(WARN) $(TREE) \
+              $(foreach name,CC CXX CFLAGS CPPFLAGS LDFLAGS SAN WERROR IPSEC_MB TOOLCHAIN,$(call recorded,$(name)))
 ifneq ($(strip $(FLAGS_TEXT)),$(strip $(file <$(FLAGS))))
 .PHONY: $(FLAGS)
 endif

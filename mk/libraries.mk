@@ -81,8 +81,8 @@ BESIDE := -Wl,-rpath,'$$ORIGIN'
 # A function of the program must not replace one of ours that has the same name.  Within a library the linker sees to
 # that.  Between libraries, each public function ht_NAME is called by a second name, ht__NAME.  The first command
 # prints the linker's options that define those names for some objects, and the second a table that renames their uses.
-SECOND_NAMES = $(CROSS)nm -g --defined-only $(1) | sed -n 's/.* T ht_\(.*\)/--defsym=ht__\1=ht_\1/p'
-SECOND_USES  = $(CROSS)nm -D --defined-only /dev/null $(1) 2>/dev/null | sed -n 's/.* T ht__\([^@]*\).*/ht_\1 ht__\1/p'
+SECOND_NAMES = $(NM) -g --defined-only $(1) | sed -n 's/.* T ht_\(.*\)/--defsym=ht__\1=ht_\1/p'
+SECOND_USES  = $(NM) -D --defined-only /dev/null $(1) 2>/dev/null | sed -n 's/.* T ht__\([^@]*\).*/ht_\1 ht__\1/p'
 
 # library NAME, its objects, what else its shared object contains or links, flags for the linker
 # It is never unloaded, because threads may still run its code (node/host.c).
@@ -91,8 +91,8 @@ $(BUILD)/lib$(1).a: $(2)
 	$(Q)rm -f $$@ && $(AR) rcs $$@ $$^
 
 $(BUILD)/lib$(1).so.$(VERSION): $(2) $(3) node/libhardtack.map
-	$(Q)$(CROSS)ld -r -o $$@.o $$(filter %.o,$$^)
-	$(Q)$$(call SECOND_USES,$$(filter %.so.$(VERSION),$$^)) >$$@.uses && $(CROSS)objcopy --redefine-syms=$$@.uses $$@.o
+	$(Q)$(JOIN) -o $$@.o $$(filter %.o,$$^)
+	$(Q)$$(call SECOND_USES,$$(filter %.so.$(VERSION),$$^)) >$$@.uses && $(OBJCOPY) --redefine-syms=$$@.uses $$@.o
 	$(Q)$$(call SECOND_NAMES,$$@.o) >$$@.names
 	$(Q)$(CC) -shared $(SAN) $$(LDFLAGS) -Wl,-soname,lib$(1).so.$(SOVER),-z,nodelete,-Bsymbolic-functions,@$$@.names \
 		-Wl,--version-script=node/libhardtack.map -o $$@ $$@.o $$(filter %.so.$(VERSION),$$^) $(4)
@@ -109,11 +109,11 @@ $(eval $(call library,hardtack-postgres,$(PG_OBJS),$(PG_MORE) $(ENTITY_SO) $(LIB
 
 # One object, so that a program gets all of it or nothing, and no half from a shared library.
 $(TEST_A): $(SIM_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(RAFT_LIB) $(LIB_OBJS) $(BUILD)/addons/gateway/publish.o
-	$(Q)$(CROSS)ld -r -o $(@:.a=.o) $^ && $(CROSS)objcopy --wildcard --keep-global-symbol='ht_*' $(@:.a=.o)
+	$(Q)$(JOIN) -o $(@:.a=.o) $^ && $(OBJCOPY) --wildcard --keep-global-symbol='ht_*' $(@:.a=.o)
 	$(Q)rm -f $@ && $(AR) rcs $@ $(@:.a=.o) && rm $(@:.a=.o)
 
 $(RAFT_LIB):
-	$(Q)FETCHED=$(FETCHED) scripts/setup-raft
+	$(Q)FETCHED=$(FETCHED) CC='$(CC)' OBJCOPY='$(OBJCOPY)' PKG_CONFIG='$(PKG_CONFIG)' scripts/setup-raft
 
 # Only the store's sources, and those that look inside of it, include libraft's header.
 $(call objects_of,addons/store sim) $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/*.c tests/*/*.c)): | $(RAFT_LIB)

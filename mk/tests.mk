@@ -105,13 +105,13 @@ compat: ## tests: hold the tree to each released commit (tests/compat)
 
 symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## tests: only ht_ symbols are exported, and modules keep their order
 	$(Q)scripts/check-modules $(BUILD)
-	$(Q)! nm -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
-	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
-	$(Q)! nm -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
-	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ipsv]\?_' -e '^hardtack__' -e '^raft_'
-	$(Q)! nm -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
-	$(Q)! nm -g --defined-only $(TEST_A) | awk 'NF == 3 {print $$3}' | grep -v '^ht_'
-	$(Q)! nm -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
+	$(Q)! $(NM) -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
+	$(Q)! $(NM) -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
+	$(Q)! $(NM) -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
+	$(Q)! $(NM) -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ipsv]\?_' -e '^hardtack__' -e '^raft_'
+	$(Q)! $(NM) -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
+	$(Q)! $(NM) -g --defined-only $(TEST_A) | awk 'NF == 3 {print $$3}' | grep -v '^ht_'
+	$(Q)! $(NM) -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
 
 # Optimising a test would take longer than it runs.  The simulations and the models run for long.
 $(addsuffix .o,$(filter-out %_sim %model $(BUILD)/tests/sim/%,$(TESTS))): private override CFLAGS += -O0
@@ -129,7 +129,7 @@ TEST_LIBS  = -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
 FAST_LINKER := $(shell $(CC) -fuse-ld=lld -shared -o /dev/null -xc /dev/null 2>/dev/null && echo -fuse-ld=lld)
 
 $(TESTED): $(filter-out %/main.o,$(PROGRAM_OBJS)) $(SIM_OBJS) scripts/export-hidden
-	$(Q)mkdir -p $(@D) && $(CROSS)ld -r -o $(@:.so=.o) $(filter %.o,$^) && scripts/export-hidden $(@:.so=.o)
+	$(Q)mkdir -p $(@D) && $(JOIN) -o $(@:.so=.o) $(filter %.o,$^) && scripts/export-hidden $(@:.so=.o)
 	$(Q)$(CC) -shared $(FAST_LINKER) $(SAN) $(LDFLAGS) -Wl,-Bsymbolic,-soname,$(@F) -o $@ $(@:.so=.o) $(TEST_LIBS) && rm $(@:.so=.o)
 
 # A test links what else its folder holds.
