@@ -25,8 +25,11 @@ SAN     ?=
 PREFIX  ?= /usr/local
 LIBDIR  ?= $(PREFIX)/lib
 Q       := $(if $(V),,@)
+# A recipe with this command builds its arguments in parallel, and shows the progress.
+BUILD_GOALS = +$(Q)MAKE='$(MAKE)' scripts/build
 
-ifneq ($(AS_BUILT)$(filter install install-core,$(MAKECMDGOALS)),)
+KEEPS_FLAGS := $(AS_BUILT)$(filter install install-core,$(MAKECMDGOALS))
+ifneq ($(KEEPS_FLAGS),)
 $(eval $(file <$(BUILD)/flags))
 endif
 
@@ -34,7 +37,7 @@ all: ## building: the libraries, the program and the examples
 
 .SECONDEXPANSION:
 .SECONDARY:
-.PHONY: all installed install install-core clean help
+.PHONY: all installed installed-core install install-core clean help
 
 # Each file uses the variables of those before it.
 include mk/flags.mk mk/libraries.mk mk/programs.mk mk/tests.mk mk/tasks.mk
@@ -43,16 +46,21 @@ include mk/subprocess.mk mk/cpp.mk mk/python.mk mk/javascript.mk mk/grpc.mk mk/t
 all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS)
 	@:
 
-# Without the examples and their tools.
-installed: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
-	@:
+# These build what is installed.  They wait for the other goals that build, so that two makes never write one file.
+installed installed-core: | $(filter all tests python,$(MAKECMDGOALS))
+
+installed:
+	$(BUILD_GOALS) 'AS_BUILT=$(KEEPS_FLAGS)' $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
+
+installed-core:
+	$(BUILD_GOALS) 'AS_BUILT=$(KEEPS_FLAGS)' $(LIB_A) $(LIB_SO) PB_EX=
 
 RUN_INSTALL = PREFIX=$(PREFIX) LIBDIR=$(LIBDIR) VERSION=$(VERSION) SOVER=$(SOVER) BUILD=$(BUILD) FETCHED=$(FETCHED) IPSEC_MB=$(IPSEC_MB) scripts/install
 
 install: installed ## building: install the last build into DESTDIR/PREFIX
 	$(Q)$(RUN_INSTALL)
 
-install-core: $(LIB_A) $(LIB_SO) ## building: build and install only libhardtack, which needs none of the add-ons' libraries
+install-core: installed-core ## building: build and install only libhardtack, which needs none of the add-ons' libraries
 	$(Q)$(RUN_INSTALL) --core
 
 clean: ## building: remove build/

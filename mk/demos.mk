@@ -15,16 +15,14 @@ crash-parts: $(CLI_BIN) $(SHOP_RELEASES)
 fleet-parts: $(CLI_BIN) $(BUILD)/examples/fleet/device_plugin.so python
 	@:
 
-BUILD_PARTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) PROGRESS=1
-
 crash: ## demonstrations: a plugin crashes, hangs and leaks under load, and is replaced; no other call fails
 	$(Q)scripts/setup --demos
-	$(BUILD_PARTS) crash-parts
+	$(BUILD_GOALS) crash-parts
 	$(Q)examples/crash/run --build $(BUILD)
 
 fleet: ## demonstrations: devices in C, their analysis in Python and a live page, on three nodes
 fleet-check: ## demonstrations: the fleet without a browser: kill a node, check that nothing is lost, and end
 fleet fleet-check:
 	$(Q)scripts/setup --demos
-	$(BUILD_PARTS) fleet-parts
+	$(BUILD_GOALS) fleet-parts
 	$(Q)$(PYTHON) examples/fleet/run $(if $(filter fleet-check,$@),--check) --build $(BUILD)

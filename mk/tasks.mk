@@ -5,41 +5,38 @@
 
 FILES = $(shell git ls-files '*.[ch]' '*.cc' '*.hpp')
 
-# The first build takes minutes, so a demonstration shows how far it is.
-BUILD_ALL = $(Q)$(MAKE) --no-print-directory -j$$(nproc) all PROGRESS=1
-
 setup:
 	$(Q)scripts/setup
 
 demo: setup ## start: install what is needed, build, show three nodes at work
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)examples/demo/nodes --build $(BUILD) --run "$(RUN)"
 
 demo-kv: setup ## demonstrations: a replicated store, its leader killed and cut off
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)examples/demo/store --build $(BUILD) --run "$(RUN)"
 
 chat: setup ## demonstrations: the chat server on three nodes, and its address
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)examples/chat/run --build $(BUILD)
 
 auction: setup ## demonstrations: a game of entities on three nodes, and its address
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)examples/auction/run --build $(BUILD)
 
 jobs: setup ## demonstrations: a job runner on three nodes: one is killed, one drained, and no job is lost
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)examples/jobs/run --build $(BUILD) --run "$(RUN)"
 
 elixir: ## demonstrations: Elixir, C and Rust in one group
 	$(Q)scripts/setup --elixir
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)tests/interop/build-peers rust-peer || [ $$? -eq 77 ]
 	$(Q)examples/elixir/run elixir --build $(BUILD)
 
 erlang: ## demonstrations: Erlang and C in one group
 	$(Q)scripts/setup --erlang
-	$(BUILD_ALL)
+	$(BUILD_GOALS) all
 	$(Q)examples/elixir/run erlang --build $(BUILD)
 
 docs: $(BUILD)/tests/cli/test_manual ## building: write what is generated: settings, commands, API, metrics, examples in pages
@@ -61,7 +58,7 @@ newest: ## releasing: build and test with the newest libraries of conda-forge (n
 	$(Q)scripts/with-newest $(MAKE) --no-print-directory test BUILD=build/newest
 
 bench: ## releasing: measure, beside the raw ceiling of the same run
-	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests $(BENCH_BINS)
+	$(BUILD_GOALS) tests $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
 	$(Q)$(BUILD)/bench/attach 20
 	$(Q)bench/run-crowd --build $(BUILD)

@@ -26,7 +26,6 @@ FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*
 JOBS  ?= $$(($$(nproc) < 16 ? 2 * $$(nproc) : 32))
 PYTEST_ALONE = scripts/pytest --build=$(BUILD) --no-build
 PYTEST = $(PYTEST_ALONE) -n $(JOBS)
-BUILD_TESTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
 
 tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS)))) $(TOOLS) $(addprefix $(BUILD)/bench/,link local crowd mesh gateway scale distance) ## building: the tests, without running them
 	$(Q)echo $(LEFT_OUT) >$(BUILD)/left-out.$$$$ && mv $(BUILD)/left-out.$$$$ $(BUILD)/left-out
@@ -38,7 +37,7 @@ PYTHON_WITH_ASAN = LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS
 
 test: ## start: install what is needed, build, run the tests
 	$(Q)scripts/setup --tests
-	$(BUILD_TESTS)
+	$(BUILD_GOALS) tests
 	$(Q)$(PYTEST) $(if $(findstring address,$(SAN))$(findstring thread,$(SAN)),--ignore=tests/python)
 	$(if $(findstring address,$(SAN)),$(Q)$(PYTHON_WITH_ASAN))
 
@@ -68,7 +67,7 @@ COVERED ?= -m "not release" tests examples --deselect=tests/system/scenarios.py:
 # Threads would lose counts without atomic updates, and gcov would then report lines that have never run.
 coverage: ## tests: the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
 	$(Q)scripts/setup --coverage
-	$(BUILD_TESTS) BUILD=build/coverage CFLAGS=-O0 SAN="--coverage -fprofile-update=atomic"
+	$(BUILD_GOALS) tests BUILD=build/coverage CFLAGS=-O0 SAN="--coverage -fprofile-update=atomic"
 	$(Q)find build/coverage -name '*.gcda' -delete
 	$(Q)scripts/pytest --build=build/coverage --no-build -n $(JOBS) $(COVERED); status=$$?; \
 		scripts/coverage build/coverage $(SINCE) && exit $$status
@@ -95,12 +94,12 @@ soak: all ## releasing: 30 minutes of load and faults (SOAK_SECONDS): memory, de
 	$(Q)$(PYTEST_ALONE) -s --timeout=0 tests/system/soak.py
 
 interop: ## tests: against real ractor_cluster nodes (needs cargo)
-	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BUILD)/tests/interop/cpeer
+	$(BUILD_GOALS) all $(BUILD)/tests/interop/cpeer
 	$(Q)tests/interop/build-peers || [ $$? -eq 77 ]
 	$(Q)$(PYTEST) tests/interop
 
 compat: ## tests: hold the tree to each released commit (tests/compat)
-	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
+	$(BUILD_GOALS) all
 	$(Q)$(PYTEST_ALONE) -s tests/compat
 
 symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## tests: only ht_ symbols are exported, and modules keep their order

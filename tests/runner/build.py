@@ -61,6 +61,6 @@ def pytest_sessionstart(session: pytest.Session) -> None:
     if not (build() / "flags").exists() and (build_name() != USUAL or config.option.no_build):
         raise pytest.UsageError(f"{build_name()} is not built.  Build it with its flags first, as `make asan GOAL=tests` does.")
     if not config.option.no_build and not is_worker(config):
-        command = ["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "PROGRESS=1", "AS_BUILT=1", f"BUILD={build_name()}", *goals(config)]
+        command = ["scripts/build", "AS_BUILT=1", f"BUILD={build_name()}", *goals(config)]
         if subprocess.run(command, cwd=ROOT, check=False).returncode != 0:
-            pytest.exit("the build has failed.  If a package is missing, `scripts/setup --tests` installs it.", 2)
+            pytest.exit("the build has failed.  If a package is missing, `scripts/setup --all` installs it.", 2)

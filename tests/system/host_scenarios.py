@@ -99,7 +99,7 @@ def unload(scene, static):
     """The module is built by the installed core's own flags."""
     links = ["-DWITH_GATEWAY", "-lhardtack-gateway", "-lhardtack"]
     if static:
-        run(scene, "make", "-s", "-o", scene.build + "/libhardtack.a", "-o", os.path.realpath(scene.build + "/libhardtack.so"), "install-core",
+        run(scene, "make", "-s", "-o", "installed-core", "install-core",
             "BUILD=" + scene.build, "PREFIX=" + scene.path("core"), "DESTDIR=/", cwd=ROOT)
         equal([path.name for path in Path(scene.path("core/lib")).glob("*.a")], ["libhardtack.a"])
         flags = run(scene, "pkg-config", "--static", "--libs", scene.path("core/lib/pkgconfig/hardtack.pc")).stdout
