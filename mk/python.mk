@@ -14,6 +14,12 @@ PY_NATIVE  := $(PY_BUILD)/hardtack/_native.abi3.so
 PY_FILES   := $(PY_SOURCES:bindings/python/%=$(PY_BUILD)/%)
 PY_LINKS   := $(if $(PY_NO_STORE),,$(PG_A) $(ENTITY_A) $(RAFT_A)) $(GW_A) $(LIB_A)
 
+# An interpreter that is too old is named at once, and not by the compiler after minutes.
+ifneq ($(filter python wheel tests fleet-parts,$(MAKECMDGOALS)),)
+PY_PROBLEM := $(shell scripts/check-python $(PYTHON) 2>&1)
+$(if $(PY_PROBLEM),$(error $(PY_PROBLEM)))
+endif
+
 python: $(PY_NATIVE) $(PY_FILES) ## building: the Python package, for PYTHONPATH=build/debug/python
 	@:
 
