@@ -1,14 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 # Demonstrations, benchmarks, packages, and the upkeep of the sources.
 
-.PHONY: setup demo demo-kv chat auction jobs elixir erlang docs site debian13 arm64 newest bench format lint deb image manifests compile_commands.json
+.PHONY: setup demo tour demo-kv chat auction jobs elixir erlang docs site debian12 debian13 arm64 newest bench format lint deb image manifests compile_commands.json
 
 FILES = $(shell git ls-files '*.[ch]' '*.cc' '*.hpp')
 
 setup:
 	$(Q)scripts/setup
 
-demo: setup ## start: install what is needed, build, show three nodes at work
+# The demo has a build of its own without optimisation, which takes half the time.  It needs no example's protobuf code.
+DEMO_BUILD := build/$(CROSS)demo
+
+demo: ## start: install what the core needs, build it, and show three nodes at work
+	$(Q)scripts/setup --core
+	$(BUILD_GOALS) BUILD=$(DEMO_BUILD) CFLAGS=-O0 PB_EX= $(DEMO_BUILD)/examples/demo/demo
+	$(Q)$(RUN) $(DEMO_BUILD)/examples/demo/demo
+
+tour: setup ## demonstrations: three nodes seen through the command line; one dies and comes back
 	$(BUILD_GOALS) all
 	$(Q)examples/demo/nodes --build $(BUILD) --run "$(RUN)"
 
@@ -48,14 +56,18 @@ site: ## building: the manual as a static site with a search, in build/site
 	$(Q)scripts/python-tools
 	$(Q)NO_MKDOCS_2_WARNING=1 PYTHONDONTWRITEBYTECODE=1 build/python-tools/bin/mkdocs build
 
+debian12: ## releasing: `make demo` and `make test` in a fresh Debian 12 (needs root and debootstrap)
+	$(Q)scripts/in-debian bookworm
+
 debian13: ## releasing: `make demo` and `make test` in a fresh Debian 13 (needs root and debootstrap)
 	$(Q)scripts/in-debian trixie
 
 arm64: ## releasing: cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 (needs root and debootstrap)
-	$(Q)scripts/in-debian bookworm+arm64 make demo stacks CROSS=aarch64-linux-gnu-
+	$(Q)scripts/in-debian bookworm+arm64 make demo tour stacks CROSS=aarch64-linux-gnu-
 
 newest: ## releasing: build and test with the newest libraries of conda-forge (needs micromamba)
 	$(Q)scripts/with-newest $(MAKE) --no-print-directory test BUILD=build/newest
+	$(Q)scripts/with-newest scripts/pytest --build=build/newest -n $(JOBS) -m ci $(addprefix tests/,storage gateway grpc python)
 
 bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(BUILD_GOALS) tests $(BENCH_BINS)
@@ -75,7 +87,7 @@ format: ## building: rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
 
 lint: ## tests: formatting and static analysis
-	$(Q)scripts/setup --all
+	$(Q)scripts/setup --release
 	$(Q)scripts/lint
 
 # The commands come from a dry run, so nothing is compiled.  They lack the options that only gcc knows, and

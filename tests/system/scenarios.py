@@ -1403,6 +1403,12 @@ def service_manager(scene):
 # ---- the demo --------------------------------------------------------------
 
 @scenario
+def demo_of_the_core(scene):
+    out = subprocess.check_output([os.path.join(scene.build, "examples/demo/demo")], env=scene.env, timeout=120, text=True)
+    contains(out, "Every step has worked.")
+
+
+@scenario
 def demo(scene):
     subprocess.run([os.path.join(os.path.dirname(__file__),
                                  "../../examples/demo/nodes"), "--build",
