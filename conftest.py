@@ -5,4 +5,5 @@ from pathlib import Path
 
 # The scenarios of other folders use some of tests/system.
 sys.path[:0] = [str(Path(__file__).resolve().parent / folder) for folder in ("tests", "tests/system")]
-pytest_plugins = ["runner.build", "runner.choose", "runner.failures", "runner.collect", "runner.stages", "runner.results"]
+pytest_plugins = ["runner.build", "runner.choose", "runner.failures", "runner.collect", "runner.stages", "runner.hash_cache",
+                  "runner.results"]

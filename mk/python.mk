@@ -20,11 +20,15 @@ PY_PROBLEM := $(shell scripts/check-python $(PYTHON) 2>&1)
 $(if $(PY_PROBLEM),$(error $(PY_PROBLEM)))
 endif
 
-python: $(PY_NATIVE) $(PY_FILES) ## building: the Python package, for PYTHONPATH=build/debug/python
+python: $(PY_NATIVE) $(PY_BUILD)/compiled ## building: the Python package, for PYTHONPATH=build/debug/python
 	@:
 
 $(PY_FILES): $(PY_BUILD)/%: bindings/python/%
 	$(Q)mkdir -p $(@D) && $(SYMLINK) $(abspath $<) $@
+
+# Where Python may not write bytecode, each process would compile the package.  The hashes keep Python from using stale bytecode.
+$(PY_BUILD)/compiled: $(PY_FILES)
+	$(Q)$(PYTHON) -m compileall -q -f --invalidation-mode checked-hash $(@D)/hardtack && touch $@
 
 $(PY_OBJS): $(PY_BUILD)/native/%.o: bindings/python/native/%.c $(FLAGS) | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -isystem $(PY_INCLUDE) $(if $(PY_NO_STORE),-DHTPY_NO_STORE) -c $< -o $@

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The test programs, the sanitizers and the long suites.
 
-.PHONY: tests test check coverage asan tsan fuzz fuzz-libraries cuts stress sick stacks soak interop compat symbols
+.PHONY: tests test release-check setup-all check coverage asan tsan fuzz fuzz-objects fuzz-libraries cuts stress sick stacks soak interop compat symbols
 
 TEST_LIB  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/lib/*.c))
 # These tests have one thread, and the thread sanitizer would take minutes to find no race.  In the
@@ -10,11 +10,9 @@ ONE_THREAD := %_sim.c %model.c examples/% $(addprefix tests/,$(addsuffix /%,call
               $(patsubst %,tests/%.c,$(addprefix actor/test_,groups keys remote rights route) base/test_policy \
               base/test_stream gateway/test_dedupe gateway/test_faults kv/test_sync view/test_survey)
 THREADS    := $(wildcard tests/*/test_*threads.c) tests/cluster/test_outbox.c tests/session/test_keys.c tests/sim/test_mixture.c
-# These scripts use nothing that a sanitizer has built.
-NO_BUILD   := $(patsubst %,tests/system/test_%.sh,build lint modules porcupine setup setup_raft) tests/runner/test_runner.py
 TEST_SRCS := $(wildcard tests/*/test_*.c tests/*/test_*.cc tests/*/test_*.sh examples/*/test_*.c)
 # `make tests` does not build these, and pytest runs them only if its command line names them.
-LEFT_OUT  := $(if $(SAN),$(NO_BUILD)) $(if $(findstring thread,$(SAN)),$(filter-out $(THREADS),$(filter $(ONE_THREAD),$(filter %.c,$(TEST_SRCS)))))
+LEFT_OUT  := $(if $(findstring thread,$(SAN)),$(filter-out $(THREADS),$(filter $(ONE_THREAD),$(filter %.c,$(TEST_SRCS)))))
 TESTS     := $(patsubst %.c,$(BUILD)/%,$(filter tests/%.c,$(TEST_SRCS)))
 EX_TESTS  := $(patsubst %.c,$(BUILD)/%,$(filter examples/%,$(TEST_SRCS)))
 CXX_TESTS := $(patsubst %.cc,$(BUILD)/%,$(filter %.cc,$(TEST_SRCS)))
@@ -32,34 +30,50 @@ tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS
 
 # The interpreter can load the Python package with the address sanitizer only if that was loaded first.  It does not free
 # everything at its end.  With malloc(), the sanitizer sees Python's objects too.  These modules start no further interpreter.
-PYTHON_WITH_ASAN = LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc $(PYTEST) \
+ASAN_RUNTIME = $(shell clang -print-file-name=libclang_rt.asan-$$(uname -m).so)
+PYTHON_WITH_ASAN = LD_PRELOAD=$(ASAN_RUNTIME) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc $(PYTEST) \
     $(patsubst %,tests/python/test_%.py,types values hints restorer actors order entities supervisors inspect)
 
 test: ## start: install what is needed, build, run the tests
 	$(Q)scripts/setup --tests
 	$(BUILD_GOALS) tests
-	$(Q)$(PYTEST) $(if $(findstring address,$(SAN))$(findstring thread,$(SAN)),--ignore=tests/python)
-	$(if $(findstring address,$(SAN)),$(Q)$(PYTHON_WITH_ASAN))
+	$(Q)TEST_EXTRAS=no $(PYTEST)
+
+release-check: ## releasing: all that a release must pass (STEP=WORD runs some steps; RESUME=1 leaves out those that have passed)
+	$(Q)HT_CI_ONLY='$(STEP)' .ci/run --release $(if $(RESUME),--resume)
 
 # A changed test runs alone and beside others, because an idle and a busy machine each hide other races.
 check: ## tests: everything that a change must pass, short of the long suites
-	$(Q)scripts/setup --all
+	$(Q)scripts/setup --release
 	$(Q)scripts/lint quick
 	$(Q)$(MAKE) --no-print-directory test symbols WERROR=1
-	$(Q)$(PYTEST) -m ci tests/system
+	$(Q)$(PYTEST) -m ci $(addprefix tests/,system python gateway grpc chat javascript storage)
 	$(Q)$(PYTEST_ALONE) --changed=$(SINCE) --count 10
 	$(Q)$(PYTEST) --changed=$(SINCE) --count 10
 	$(Q)scripts/lint slow
 	$(Q)$(MAKE) --no-print-directory asan tsan
 
 # With GOAL=tests, these two only build.
-GOAL ?= test
+# They do not optimise, which saves more in compiling than it costs in running.  One uses clang, and so also shows its warnings.
+GOAL ?=
+ASAN = BUILD=build/asan CC=clang CXX=clang++ CFLAGS="-O0 -g1" LDFLAGS="-shared-libasan -Wl,-rpath,$(dir $(ASAN_RUNTIME))" \
+       SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
+TSAN = BUILD=build/tsan CFLAGS="-O0 -g1" SAN=-fsanitize=thread
+SANITIZED = $(PYTEST) -m sanitized --ignore=tests/python
 
-asan: ## tests: `make test` under the address, leak and undefined-behaviour sanitizers
-	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
+asan: BUILD = build/asan
+asan: setup-all ## tests: the tests under the address, leak and undefined-behaviour sanitizers
+	$(BUILD_GOALS) $(ASAN) $(or $(GOAL),tests)
+	$(if $(GOAL),,$(Q)$(SANITIZED))
+	$(if $(GOAL),,$(Q)$(PYTHON_WITH_ASAN))
 
-tsan: ## tests: `make test` under the thread sanitizer
-	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
+tsan: BUILD = build/tsan
+tsan: setup-all ## tests: the tests under the thread sanitizer
+	$(BUILD_GOALS) $(TSAN) $(or $(GOAL),tests)
+	$(if $(GOAL),,$(Q)$(SANITIZED))
+
+setup-all:
+	$(Q)scripts/setup --all
 
 # The ignored tests mostly build other programs.  busy_actor needs commands that end quickly, and writing the counts takes long.
 COVERED ?= -m "not release" tests examples --deselect=tests/system/scenarios.py::busy_actor \
@@ -74,6 +88,9 @@ coverage: ## tests: the lines that the tests run, by module, and the changed lin
 
 fuzz: ## tests: a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
+
+fuzz-objects: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/fuzz/*.c))
+	@:
 
 fuzz-libraries:
 	@echo $(GW_LIBS) $(CLI_LIBS) $(LIBS)
@@ -126,6 +143,8 @@ TESTED    := $(BUILD)/tests/libtested.so
 TEST_LIBS  = -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
 # lld links in a third of the time.  A linker that LDFLAGS names comes later, and wins.
 FAST_LINKER := $(shell $(CC) -fuse-ld=lld -shared -o /dev/null -xc /dev/null 2>/dev/null && echo -fuse-ld=lld)
+# gold is almost as quick, and comes with binutils.  It links only programs, because it gets a library's thread-local variables wrong.
+PROGRAM_LINKER := $(or $(FAST_LINKER),$(shell $(CC) -fuse-ld=gold -shared -o /dev/null -xc /dev/null 2>/dev/null && echo -fuse-ld=gold))
 
 $(TESTED): $(filter-out %/main.o,$(PROGRAM_OBJS)) $(SIM_OBJS) scripts/export-hidden
 	$(Q)mkdir -p $(@D) && $(JOIN) -o $(@:.so=.o) $(filter %.o,$^) && scripts/export-hidden $(@:.so=.o)
@@ -133,7 +152,7 @@ $(TESTED): $(filter-out %/main.o,$(PROGRAM_OBJS)) $(SIM_OBJS) scripts/export-hid
 
 # A test links what else its folder holds.
 $(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) | $(TESTED)
-	$(Q)$(CC) $(FAST_LINKER) $(SAN) $(LDFLAGS) -Wl,-rpath,'$$ORIGIN/..' -o $@ $(filter %.o,$^) $(or $(filter $^,$(ARCHIVES)),$(TESTED)) $(TEST_LIBS)
+	$(Q)$(CC) $(PROGRAM_LINKER) $(SAN) $(LDFLAGS) -Wl,-rpath,'$$ORIGIN/..' -o $@ $(filter %.o,$^) $(or $(filter $^,$(ARCHIVES)),$(TESTED)) $(TEST_LIBS)
 
 $(filter $(BUILD)/tests/storage/%,$(TESTS)): private TEST_LIBS += $(PG_LIBS)
 $(filter $(BUILD)/tests/storage/%,$(TESTS)) $(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
@@ -154,6 +173,12 @@ $(TOOLS): $(BUILD)/%: $(BUILD)/%.o $(PB_KV:.c=.o) $(LIB_A)
 
 # The interoperability peer is all of its folder.
 $(BUILD)/tests/interop/cpeer: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/interop/*.c)) $(BUILD)/examples/calculator/calculator.pb-c.o
+
+# A sanitizer must be the first library of its process, so its tests preload nothing.
+tests: $(if $(findstring sanitize,$(SAN)),,$(BUILD)/tests/runner/hash_cache.so)
+$(BUILD)/tests/runner/hash_cache.so: $(BUILD)/tests/runner/hash_cache.o
+	$(Q)$(CC) -shared $(LDFLAGS) -o $@ $< $(shell $(PKG_CONFIG) --libs libsodium)
+$(BUILD)/tests/runner/hash_cache.o: private override SAN =
 
 $(SH_TESTS): $(BUILD)/%: %.sh
 	$(Q)mkdir -p $(@D) && $(SYMLINK) $(abspath $<) $@

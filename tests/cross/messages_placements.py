@@ -35,7 +35,7 @@ def python(scene):
     command = ["/usr/bin/env", f"PYTHONPATH={scene.build}/python", "PYTHONDONTWRITEBYTECODE=1"]
     if "libtsan" in libraries:
         raise Skipped("the interpreter cannot load a library that has the thread sanitizer")
-    if asan := re.search(r"libasan\S* => (\S+)", libraries):
+    if asan := re.search(r"asan\S* => (\S+)", libraries):
         command += [f"LD_PRELOAD={asan[1]}", "ASAN_OPTIONS=detect_leaks=0"]
     return [*command, sys.executable]
 
@@ -44,7 +44,7 @@ def released_program(scene):
     found = [built.parent / "build/debug/bin/hardtack" for built in ROOT.glob(f"build/releases/{RELEASE}*/built")]
     if not found:
         raise Skipped("release 0.3.0 is not built; `make compat` builds it")
-    if re.search("lib[at]san", libraries_of(plugin(scene))):
+    if re.search("[at]san[.-]", libraries_of(plugin(scene))):
         raise Skipped("release 0.3.0 cannot load a plugin that has a sanitizer")
     return str(found[0])
 

@@ -22,6 +22,8 @@ from .process import LIMIT_S, Result, until
 
 ROOT = Path(__file__).resolve().parents[2]
 STOP_S = 10
+# The scenes of one process share a cookie, so that tests/runner/hash_cache.py saves them its hashing.
+COOKIE = os.urandom(32).hex()
 
 
 def await_ready(launch: Callable[[int], object]) -> tuple[str, int, int] | None:
@@ -133,7 +135,7 @@ class Scene:
 
     def make_cookie(self) -> str:
         if not os.path.exists(self.cookie):
-            self.run("cookie", "-o", self.cookie)
+            self.write(self.cookie, COOKIE + "\n")
         return self.cookie
 
     def node(self, name: str, *args: object, prefix: Sequence[str] = (), program: str | None = None, **options: Any) -> "Node":

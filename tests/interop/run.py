@@ -11,6 +11,7 @@ from harness.scenarios import Scenario, add_scenario
 from peers import Peer
 
 RUST = ["rust16", "rust15", "rust13"]
+OLD_RUST = set(RUST[1:])  # CI leaves these to `make release-check`.
 # `make test` runs these, which need no cargo.
 QUICK = ["handshake[c-c]", "calls_special[c-c]", "groups_after[c-c]"]
 
@@ -42,7 +43,7 @@ def table():
 
 def play(scenario, kinds, scene):
     if set(kinds) != {"c"} or scenario in scenarios.EXAMPLES:
-        install("tests/interop/build-peers")
+        install("tests/interop/build-peers", *([] if OLD_RUST & set(kinds) else ["peer16", "rust-peer"]))
     cluster = Cluster(scene)
     scenario(cluster, *kinds)
     if ending := cluster.end():
@@ -52,7 +53,8 @@ def play(scenario, kinds, scene):
 def add_scenarios():
     for function, kinds in table():
         name = f"{function.__name__}[{'-'.join(kinds)}]"
-        add_scenario(__name__, Scenario(name, functools.partial(play, function, kinds), function, "test" if name in QUICK else "ci"))
+        stage = "test" if name in QUICK else "release" if OLD_RUST & set(kinds) else "ci"
+        add_scenario(__name__, Scenario(name, functools.partial(play, function, kinds), function, stage))
 
 
 add_scenarios()

@@ -11,6 +11,9 @@ import pytest
 from harness import ROOT
 
 USUAL = "build/debug"
+# These tests need more than `make tests` builds.  That takes minutes, so it is built only if the command line names them.
+FURTHER_GOALS = {"tests/grpc/go_peers.py": "build/grpc-tools/h2spec", "tests/otel": "build/otel/collector",
+                 "tests/python/test_install.py": "wheel"}
 
 
 def build() -> Path:
@@ -52,7 +55,7 @@ def goals(config: pytest.Config) -> list[str]:
     paths = [(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args]
     if all(path.suffix == ".c" and path.name.startswith("test_") and path.is_file() for path in paths):
         return [f"{build_name()}/{path.relative_to(ROOT).with_suffix('')}" for path in paths]
-    return ["tests"]
+    return ["tests", *(goal for path, goal in FURTHER_GOALS.items() if ROOT / path in paths)]
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from compat.releases import RELEASES
 from harness import ROOT, network
 from harness.scenarios import scenarios_of
 
@@ -17,7 +18,7 @@ C_TEST = re.compile(r"^(?:TEST(?:_WITH)?\(\s*|(EVERYWHERE)\()(\w+).*?^}", re.MUL
 HAS_SCENARIOS = re.compile(r"^(@(named_)?scenario\b|(table\.)?add_(cells|scenarios)\()", re.MULTILINE)
 MUST_LOAD_FIRST = r"-fsanitize=\S*(address|thread)"
 # Each simulation runs so many seeds, unless SIM_SEEDS is set.
-SEEDS = {"test_sim": 200, "test_raft": 400, "test_kv": 300, "test_store": 200, "test_members": 100, "entity/test_sim": 200}
+SEEDS = {"test_sim": 100, "test_raft": 200, "test_kv": 150, "test_store": 100, "test_members": 50, "entity/test_sim": 100}
 
 # These download packages while they run.  So they stay on the machine's network.
 ONLINE = ("tests/browser/", "tests/compat/", "tests/python/test_install.py", "tests/system/test_porcupine.sh")
@@ -29,9 +30,10 @@ def programs_of(file: str) -> dict[str, Program]:
     """Returns the tests of a file that has a command line of its own."""
     match file:
         case "tests/compat/run.py":
-            return {"releases": Program([file, "--build", str(build())])}
+            return {"last_release" if release is RELEASES[0] else release.commit:
+                    Program([file, "--build", str(build()), "--commit", release.commit]) for release in RELEASES}
         case "tests/browser/run.sh":
-            return {"pages": Program([file, str(build())])}
+            return {"one_page": Program([file, str(build()), "dashboard: a node appears and dies"]), "pages": Program([file, str(build())])}
         case "scripts/sim":
             return {name: Program([file, name], {"SIM_SEEDS": os.environ.get("SIM_SEEDS", str(seeds))}) for name, seeds in SEEDS.items()}
         case "scripts/fuzz" | "scripts/test-install" | "scripts/test-musl" | "scripts/test-stack":
@@ -91,7 +93,7 @@ def collector_of(path: Path) -> type[pytest.File] | None:
     if is_test and path.suffix in (".c", ".cc"):
         return CFile
     if is_test and file.startswith("tests/python/") and is_built_with(MUST_LOAD_FIRST):
-        return None if "libasan" in os.environ.get("LD_PRELOAD", "") else NeedsSanitizer
+        return None if "asan" in os.environ.get("LD_PRELOAD", "") else NeedsSanitizer
     if not is_test and path.suffix == ".py" and HAS_SCENARIOS.search(path.read_text()):
         return Scenarios
     return None

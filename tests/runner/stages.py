@@ -1,50 +1,105 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Says which tests belong to `make test`, which ones CI adds, and which ones run only before a release.
+"""Says which tests belong to `make test`, which ones .ci/run adds, and which ones only `make release-check` runs.
 
 The last two have the markers `ci` and `release`.  A command line that chooses nothing gets the tests of `make test`.
 The tests of a release take hours, so only a path or a marker chooses them.
 """
 from fnmatch import fnmatchcase
+from pathlib import Path
 
 import pytest
+from harness import ROOT
 
 from .items import ScenarioTest
 
+MAIN_JOB = ["demo_of_the_core", "start_and_stop", "calls_and_casts", "streams_are_read", "call_times_out", "killed_and_restarted",
+            "rolling_restart", "stopped_peer_is_dead", "sigterm_drains", "wrong_cookie", "cookies_are_rotated", "certificates"]
+# These scenarios need an older release than the last, and CI builds none of those.
+WITH_OLD_RELEASES = {
+    "alone": ["a_newcomer_has_the_older_database"],
+    "backup": ["backup_beside_a_release"],
+    "carry": ["*_an_older_release"],
+    "data": ["beside_release_*"],
+    "inspect": ["beside_an_older_release"],
+    "isolated_entities": ["old_caller", "inspect_beside_an_old_host"],
+    "kind": ["kinds_beside_an_older_release"],
+    "members": ["*_a_release"],
+    "postgres": ["beside_release_*"],
+    "relay": ["a_node_of_an_earlier_release_calls"],
+}
+
 # The first pattern that fits a test's id decides.  The tables of tests/cross and tests/interop have their own slices.
 STAGES = {
+    **{f"tests/system/scenarios.py::{name}": "test" for name in MAIN_JOB},
+    **{f"tests/system/{file}_scenarios.py::{name}": "release" for file, names in WITH_OLD_RELEASES.items() for name in names},
     "tests/system/soak.py::*": "release",
-    "tests/grpc/go_peers.py::*": "release",
-    "tests/cross/supervisors.py::*": "ci",
-    "tests/otel/*": "release",
-    "tests/system/*.py::*": "ci",
-    "tests/system/test_lint.sh::*": "ci",
-    "tests/gateway/clients.py::websocat": "ci",
-    "tests/python/test_client.py::Mypy::*": "ci",
+    "tests/system/cmake_scenarios.py::cmake_fetch_content": "release",
+    "tests/system/test_libraries.sh::*": "test",
+    "tests/system/*.sh::*": "release",
+    "tests/system/*": "ci",
+    "tests/runner/test_stages.py::*": "ci",
+    "tests/runner/*": "release",
+    **{f"tests/python/test_{name}.py::*": "test" for name in ("actors", "supervisors", "subprocess")},
     "tests/python/test_install.py::*": "release",
+    "tests/python/*": "ci",
+    "tests/grpc/go_peers.py::*": "release",
+    "tests/grpc/*": "ci",
+    "tests/gateway/*.py::*": "ci",
+    "tests/chat/*": "ci",
+    "tests/javascript/*": "ci",
+    "tests/storage/test_postgres*": "ci",
+    "tests/view/test_metrics_text.c::test_promtool_takes_them": "ci",
     "tests/erlang/*": "ci",
-    "tests/browser/*": "ci",
-    "tests/compat/*": "ci",
-    "scripts/*": "ci",
+    "tests/browser/run.sh::one_page": "ci",
+    "tests/browser/*": "release",
+    "tests/compat/run.py::last_release": "ci",
+    "tests/compat/*": "release",
+    "tests/otel/*": "release",
+    "scripts/sim::*": "ci",
+    "scripts/*": "release",
     "*": "test",
 }
+# The sanitizers run the tests of `make test`, and these.  Only these reach PostgreSQL, gRPC, the exporter's thread and subprocesses.
+SANITIZED = [
+    "tests/storage/*", "tests/grpc/*", "tests/gateway/*", "tests/chat/*", "tests/javascript/*",
+    "tests/system/trace_scenarios.py::*", "tests/system/inspect_scenarios.py::*",
+    "tests/system/carry_scenarios.py::nothing_is_lost_under_load",
+    "tests/system/carry_scenarios.py::a_rollback_restores_the_state_from_before",
+]
+USUAL = "not ci and not release"
 # Only a test that hangs takes so long.
 LIMITS_S = {"test": 1200, "ci": 1800, "release": 7200}
 
 
+def stage_by_name(nodeid: str) -> str:
+    return next(stage for pattern, stage in STAGES.items() if fnmatchcase(nodeid, pattern))
+
+
 def stage_of(item: pytest.Item) -> str:
     own = item.subject.stage if isinstance(item, ScenarioTest) else None
-    return own or next(stage for pattern, stage in STAGES.items() if fnmatchcase(item.nodeid, pattern))
+    return own or stage_by_name(item.nodeid)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     option = config.option
     if not (option.file_or_dir or option.markexpr or option.lf):
-        option.markexpr = "not release" if option.keyword or option.changed is not None else "not ci and not release"
+        option.markexpr = "not release" if option.keyword or option.changed is not None else USUAL
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """`make test` imports no file that has none of its tests, because it does not install the packages that those need."""
+    if config.option.markexpr != USUAL or collection_path.suffix != ".py":
+        return None
+    file = f"{collection_path.relative_to(ROOT)}::"
+    stages = {stage_by_name(file), *(stage for pattern, stage in STAGES.items() if pattern.startswith(file))}
+    return "test" not in stages or None
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     stage = stage_of(item)
     if stage != "test":
         item.add_marker(stage)
+    if stage == "test" or (stage == "ci" and any(fnmatchcase(item.nodeid, pattern) for pattern in SANITIZED)):
+        item.add_marker("sanitized")
     if item.config.getoption("timeout", None) is None:
         item.add_marker(pytest.mark.timeout(LIMITS_S[stage]))

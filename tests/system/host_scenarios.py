@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 from harness import LIMIT_S, ROOT, Failed, Skipped, contains, equal, named_scenario, scenario, until
+from harness.subprocesses import is_sanitized
 
 HOSTS = ROOT / "tests/system/hosts"
 EXAMPLES = ROOT / "examples/hosts"
@@ -25,7 +26,7 @@ def run(scene, *command, code=0, **options):
 
 def build(scene, source, *flags, links=("-lhardtack",)):
     """Builds a program or a module against the shared libraries, as a user does."""
-    if "san.so" in run(scene, "ldd", scene.program).stdout:
+    if is_sanitized(scene):
         raise Skipped("a plain program cannot load a library that has a sanitizer")
     scene.make_cookie()
     made = scene.path(source.stem)

@@ -132,10 +132,10 @@ def tutorial(scene):
 
 @named_scenario("manual_ci_runs_the_other_commands")
 def ci_runs_the_other_commands(_scene):
-    """The commands of `sh` blocks build and test everything, so they are steps of CI."""
-    steps = (ROOT / ".ci/run").read_text(encoding="utf-8").replace(" --no-print-directory", "")
+    """The commands of `sh` blocks build and test everything, so they are steps of CI or of the release check."""
+    steps = subprocess.check_output([ROOT / ".ci/run", "--release", "--list"], text=True)
     for name in ("README.md", "docs/tutorial.md"):
         page = (ROOT / name).read_text(encoding="utf-8")
         for block in re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL):
             for line in block.splitlines():
-                contains(steps, '" ' + line.partition("#")[0].strip())
+                contains(steps, f": {line.partition('#')[0].strip()}\n")

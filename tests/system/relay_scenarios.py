@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 from harness import LIMIT_S, ROOT, Skipped, contains, equal, named_scenario, scenario, until
+from harness.network import install
 from harness.scenarios import scenarios_of
 from harness.subprocesses import NO_CORE, call, expect_faults, failure, load_report, running
 from isolated_entities_scenarios import old_build
@@ -158,8 +159,7 @@ def the_example_elixir(scene):
 
 @scenario
 def a_ractor_node_calls(scene):
-    if not os.path.exists(RUST):
-        raise Skipped("examples/rust-peer is not built; tests/interop/build-peers builds it")
+    install("tests/interop/build-peers", "peer16", "rust-peer")
     scene.run("cookie", "-o", "ractor-cookie")
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\nractor_cookie_file = ractor-cookie\n"
                          "[listen rust]\naddress = 127.0.0.1\nport = any\nencryption = none\nprotocol = any\n")

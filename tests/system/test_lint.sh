@@ -4,7 +4,7 @@
 set -eu
 root=$(cd "$(dirname "$(readlink -f "$0")")/../.." && pwd)
 for tool in clang-format clang-tidy cppcheck; do
-    command -v "$tool" >/dev/null || { echo "skip: there is no $tool; scripts/setup --all installs it" && exit 77; }
+    command -v "$tool" >/dev/null || { echo "skip: there is no $tool; scripts/setup --release installs it" && exit 77; }
 done
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -39,6 +39,7 @@ finds reference docs/api.md planted "docs/api.md is out of date"
 finds log "$source" 'const char *id = "HT-PLANTED";' HT-PLANTED
 finds cppcheck "$source" 'int planted(void) { int two[2] = {0}; return two[2]; }' arrayIndexOutOfBounds
 finds tidy "$header" 'static inline int planted(int a) { return a == a; }' misc-redundant-expression
+finds changed "$header" 'static inline int planted(int a) { return a == a; }' misc-redundant-expression
 if command -v systemd-analyze >/dev/null; then
     finds unit config/hardtack.service Planted=yes Planted
 else
