@@ -11,12 +11,6 @@
 #include "actor/registry/notes.h"
 #include "actor/state/state.h"
 
-static ht_err keep_nothing(ht_actor *self)
-{
-    (void)self;
-    return HT_OK;
-}
-
 /* A callback that fails because its wait was cancelled is not at fault, so the
  * actor still ends for the reason that has cancelled the wait. */
 static uint32_t control_of(const ht_actor *self)
@@ -41,11 +35,6 @@ ht_err ht_actor_fail(ht_actor *self, const char *text)
                     "actor=\"%s\" pid=%llu text=\"%s\"",
                     hti_actor_title(self->node, self->self_pid, name, title),
                     (unsigned long long)self->self_pid, text);
-    }
-    /* A layer must not keep what a failed callback has half done.  Replacing
-     * its hook spares every other callback a test. */
-    if (self->layer != NULL) {
-        self->layer->after = keep_nothing;
     }
     return hti_actor_control(self->node, self->self_pid, control_of(self),
                              HT_EXIT_FAILED, text);

@@ -344,6 +344,8 @@ ht_err hti_inbox_attach(ht_actor *self)
     if (attach(self) != HT_OK) {
         return HT_ENOMEM;
     }
+    /* An earlier actor of this slot may have left the flag set. */
+    hti_inbox_of(self)->cancelled = false;
     /* The turn that runs does not look into the inbox. */
     hti_inbox_of(self)->idle = false;
     hti_sched_end_turn();

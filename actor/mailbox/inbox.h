@@ -129,6 +129,14 @@ static inline bool hti_layer_answers(const ht_actor *actor)
     return actor->layer != NULL && actor->layer->answered != NULL;
 }
 
+/* Implements ht_has_failed().  A layer's hook does not run after such a
+ * callback, because it must not keep what that has half done. */
+static inline bool hti_has_failed(const ht_actor *actor)
+{
+    return (atomic_load(&actor->control) & HTI_CONTROL_FAIL) != 0 ||
+           (actor->has_inbox && hti_inbox_of(actor)->cancelled);
+}
+
 /* The runner may use the lists and the mailbox only between hti_inbox_enter()
  * and hti_inbox_leave(). */
 static inline struct hti_inbox *hti_inbox_enter(const ht_actor *a)

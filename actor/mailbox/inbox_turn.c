@@ -34,9 +34,8 @@ static void call_back(ht_actor *a)
         in->result = hti_item_run(a, in->item);
     }
     a->serving = 0; /* of ht_receive() */
-    /* A layer must not keep what a cancelled callback has half done. */
     if (a->layer != NULL && in->item != NULL && in->result == HT_OK &&
-        a->lifecycle == HTI_LIFECYCLE_ALIVE && !in->cancelled) {
+        a->lifecycle == HTI_LIFECYCLE_ALIVE && !hti_has_failed(a)) {
         in->result = a->layer->after(a);
     }
 }

@@ -369,7 +369,8 @@ HT_API void *ht_entity_change(ht_actor *self);
  * Ends a deferred migration (see ht_entity_migration), whose result is the
  * entity's present state.  It runs the init callback, and begins the calls that
  * have waited.  Call it last in a callback, and return its result from that
- * callback.  Returns HT_EINVAL if no migration is in progress.
+ * callback.  Returns HT_EINVAL if no migration is in progress, or after
+ * ht_actor_fail().
  */
 HT_API HT_MUSTUSE ht_err ht_entity_migrated(ht_actor *self);
 /**

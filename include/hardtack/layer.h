@@ -52,6 +52,12 @@ HT_API void ht_layer_set_label(ht_actor *self, const char *label);
  * callback of self.
  */
 HT_API ht_layer *ht_layer_of(const ht_actor *self);
+/**
+ * Returns whether the running callback of self has called ht_actor_fail(), or
+ * one of its waits was cancelled.  The hook `after` then does not run, and a
+ * layer should keep nothing of what the callback has done.
+ */
+HT_API bool ht_has_failed(const ht_actor *self);
 
 /**
  * A message that a library passes directly to an actor's handler with

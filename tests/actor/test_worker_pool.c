@@ -281,6 +281,24 @@ TEST(test_a_dead_worker_is_replaced)
     EXPECT(2000, "-1 +2 2b");
 }
 
+static void fail_now(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ht_actor_fail(self, "on purpose"));
+}
+
+TEST(test_a_busy_worker_that_fails_stops_no_pool)
+{
+    CHECK_OK(start((ht_pool_spec){.workers = 1}));
+    call_each("~ab");
+    CHECK_OK(ht_run_in(node, seen.workers[0].ref, fail_now, NULL, NULL));
+    EXPECT(100, "+0 0~ -0 +1 1a 1b");
+    CHECK(seen.answers == 2 && seen.errors == 1 && seen.error == HT_EFAILED);
+    CHECK_OK(start((ht_pool_spec){.workers = 1}));
+    cast_each("cd");
+    EXPECT(0, "+2 2c 2d");
+}
+
 TEST(test_drain_finishes_all)
 {
     CHECK_OK(start((ht_pool_spec){.workers = 1}));

@@ -499,6 +499,36 @@ TEST(test_a_migration_that_fails_or_is_only_tried_stores_nothing)
     CHECK(last->page.count == 2);
 }
 
+static ht_err fail_and_go_on(ht_actor *self, const void *old, void *state)
+{
+    CHECK_OK(convert(self, old, state));
+    CHECK_OK(ht_actor_fail(self, "half done"));
+    CHECK_ERR(ht_entity_migrated(self), HT_EINVAL);
+    return HT_OK;
+}
+
+TEST(test_an_entity_that_has_failed_cannot_end_its_migration)
+{
+    static const ht_entity_migration failing = {
+        .to = 2, .old = &diary__book__descriptor, .run = fail_and_go_on};
+    Book *book;
+
+    start(1);
+    CHECK_OK(CALL(0, DEED(.entry = 7), A));
+    world.type.version = 2;
+    world.type.migration = &migration;
+    outcome = HT_OK;
+    restart(0);
+    CHECK_OK(CALL(0, READ, B, .timeout_ms = 30000));
+    world.type.migration = &failing;
+    restart(0);
+    CHECK(CALL(0, READ, A, .timeout_ms = 30000) == HT_EFAILED);
+    CHECK(strstr(last->reason, "half done") != NULL);
+    book = way_book(A);
+    CHECK(book->n_entries == 1);
+    diary__book__free_unpacked(book, NULL);
+}
+
 #define DIARIES 8
 #define ROUNDS  12
 

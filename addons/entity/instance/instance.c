@@ -516,7 +516,9 @@ static ht_err on_letters(ht_actor *self, void *first)
         if (instance->migrating) {
             STAILQ_INSERT_TAIL(&instance->held, l, link);
         } else {
-            err = err == HT_OK ? take(self, instance, l) : err;
+            if (err == HT_OK && !ht_has_failed(self)) {
+                err = take(self, instance, l);
+            }
             ht_letter_free(l);
         }
     }
@@ -737,7 +739,7 @@ ht_err ht_entity_migrated(ht_actor *self)
     struct hte_letter *first;
     ht_err err;
 
-    if (instance == NULL || !instance->migrating) {
+    if (instance == NULL || !instance->migrating || ht_has_failed(self)) {
         return HT_EINVAL;
     }
     if (instance->only_migrates) {
@@ -747,7 +749,7 @@ ht_err ht_entity_migrated(ht_actor *self)
         return HT_OK;
     }
     err = run_init(self, instance);
-    if (err != HT_OK) {
+    if (err != HT_OK || ht_has_failed(self)) {
         return err;
     }
     instance->migrating = false;
