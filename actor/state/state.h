@@ -240,6 +240,9 @@ enum hti_role {
 #define HTI_CONTROL_DRAIN 4u
 #define HTI_CONTROL_CANCEL                                                     \
     8u /* With STOP: also cancel the wait of a callback. */
+/* Each of these requests ends the actor. */
+#define HTI_CONTROL_ENDS                                                       \
+    (HTI_CONTROL_STOP | HTI_CONTROL_KILL | HTI_CONTROL_DRAIN)
 /* The runner notes in these how far a drain has come: see lifecycle/exit.c. */
 #define HTI_CONTROL_MARK_SENT 16u
 #define HTI_CONTROL_MARK_SEEN 32u

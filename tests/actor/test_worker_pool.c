@@ -407,6 +407,28 @@ TEST(test_a_kill_reaches_the_workers)
     EXPECT(0, "-0");
 }
 
+static void stop_after_a_call(ht_actor *self, void *arg)
+{
+    ht_reply reply;
+
+    (void)arg;
+    CHECK_OK(ht_stop(node, ht_self(self), NULL));
+    CHECK_ERR(ht_call_wait(node, client, "", NULL, 0, WORK_MS, &reply),
+              HT_ETIMEDOUT);
+    ht_reply_fini(&reply);
+}
+
+TEST(test_a_worker_that_was_told_to_end_gets_no_message)
+{
+    start_slow(1);
+    EXPECT(100, "+0");
+    CHECK_OK(
+        ht_run_in(node, seen.workers[0].ref, stop_after_a_call, NULL, NULL));
+    EXPECT(0, "");
+    cast_each("ab");
+    EXPECT(100, "-0 +1 1a 1b");
+}
+
 /* ---- with threads ------------------------------------------------------- */
 
 #define KEYS     7
