@@ -34,8 +34,11 @@ static void call_back(ht_actor *a)
         in->result = hti_item_run(a, in->item);
     }
     a->serving = 0; /* of ht_receive() */
-    if (a->layer != NULL && in->item != NULL && in->result == HT_OK &&
-        a->lifecycle == HTI_LIFECYCLE_ALIVE && !hti_has_failed(a)) {
+    /* An init that has received may have run other callbacks, whose hook is
+     * still due. */
+    if (a->layer != NULL && (in->item != NULL || a->handled != 0) &&
+        in->result == HT_OK && a->lifecycle == HTI_LIFECYCLE_ALIVE &&
+        !hti_has_failed(a)) {
         in->result = a->layer->after(a);
     }
 }

@@ -22,8 +22,9 @@ extern "C" {
  * its own per-actor struct.  The hooks run as callbacks of the actor.
  */
 typedef struct ht_layer {
-    /* Runs after every successful callback of the actor except init and
-     * terminate.  Returning an error ends the actor. */
+    /* Runs after every successful callback of the actor except terminate.
+     * It runs after init only if that has received something, as with
+     * ht_receive_any().  Returning an error ends the actor. */
     ht_err (*after)(ht_actor *self);
     /* Receives the actor's answer to a call that was delivered with
      * ht_layer_handle().  `tag` is the id that the call was given there

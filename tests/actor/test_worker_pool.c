@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Worker pools.  What happens is a line of text: "+0" when worker 0 starts,
  * "0a" when it gets the message "a", "-0" when it ends. */
+#include <hardtack/wait.h>
+
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -427,6 +429,30 @@ TEST(test_a_worker_that_was_told_to_end_gets_no_message)
     EXPECT(0, "");
     cast_each("ab");
     EXPECT(100, "-0 +1 1a 1b");
+}
+
+static ht_err receiving_init(ht_actor *self, void *arg)
+{
+    ht_received got = {0};
+
+    CHECK_OK(ht_timer_start(self, WORK_MS, 0, NULL, &(ht_timer_id){0}));
+    while (got.event == NULL) {
+        CHECK_OK(ht_receive_any(self, HT_INFINITE, &got));
+        CHECK(got.msg == NULL);
+    }
+    return worker_init(self, arg);
+}
+
+TEST(test_a_worker_whose_init_receives_gets_work)
+{
+    static const ht_behavior behavior = {.init = receiving_init,
+                                         .handle = worker_handle};
+    ht_pool_spec spec = {.worker = {.behavior = &behavior, .waits = true}};
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
+    cast_each("ab");
+    EXPECT(WORK_MS, "+0 0a 0b");
 }
 
 /* ---- with threads ------------------------------------------------------- */
