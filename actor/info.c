@@ -112,6 +112,13 @@ bool hti_rt_is_idle(ht_node *node)
     return true;
 }
 
+void hti_rt_sweep_calls(ht_node *node)
+{
+    for (uint32_t i = 1; i <= slots(node); i++) {
+        hti_answer_ask_to_sweep(hti_slot_at(node, i));
+    }
+}
+
 void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats)
 {
     struct hti_rt_stats stats = {

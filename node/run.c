@@ -177,12 +177,25 @@ static uint32_t hand_over(ht_node *node, uint32_t timeout_ms)
     return took_ms < timeout_ms ? timeout_ms - (uint32_t)took_ms : 0;
 }
 
+/* A drain looks this often for open calls whose callers have gone. */
+#define SWEEP_MS 100
+
+struct drain {
+    struct hti_server *server;
+    uint64_t sweeps_ms; /* when it looks next */
+};
+
 /* Check the mailboxes twice: between two checks, a handler may have moved work
  * from a mailbox to an outbox, or the reverse. */
 static bool is_drained(void *arg)
 {
-    struct hti_server *server = arg;
+    struct drain *drain = arg;
+    struct hti_server *server = drain->server;
 
+    if (ht_now_ms(server->node) >= drain->sweeps_ms) {
+        hti_rt_sweep_calls(server->node);
+        drain->sweeps_ms = ht_now_ms(server->node) + SWEEP_MS;
+    }
     return ht_now_ms(server->node) >= atomic_load(&server->settled_ms) &&
            hti_rt_is_idle(server->node) &&
            !hti_flow_has_aside(server->cluster) &&
@@ -206,7 +219,8 @@ ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
     }
     hti_server_stop_listening(server);
     hti_rt_drain(node, timeout_ms);
-    return hti_server_wait(server, is_drained, server, timeout_ms);
+    return hti_server_wait(server, is_drained,
+                           &(struct drain){.server = server}, timeout_ms);
 }
 
 /* ---- single-threaded ---------------------------------------------------- */

@@ -259,6 +259,7 @@ hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
     answer->grace_ms = 0;
     answer->generation++;
     answer->open = true;
+    answer->detached = false;
     atomic_fetch_add_explicit(&a->answers_open, 1, memory_order_relaxed);
     ret_call->id = (uint64_t)answer->generation << 32 | (index + 1);
     return HT_OK;
@@ -392,6 +393,57 @@ void hti_answer_expire(ht_actor *a)
         answer_abandon(a, answer, hti_expired(&answer->origin));
     }
     watch_deadlines(a);
+}
+
+/* ---- drains ------------------------------------------------------------- */
+
+/* While one call is needed, the others stay open too.  A drain waits anyway,
+ * and the actor might fail if its reply found a call closed.  A layer's call is
+ * always needed, because an entity must answer it. */
+static bool has_needed_call(const ht_actor *a)
+{
+    for (uint32_t i = 0; i < a->answers_cap; i++) {
+        const struct hti_answer *answer = &a->answers[i];
+
+        if (answer->open &&
+            (answer->detached || hti_is_of_layer(&answer->origin) ||
+             hti_origin_waits(a->node, &answer->origin))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A new cancellation record closes its call if the caller has gone. */
+static ht_err sweep(ht_actor *a, void *letter)
+{
+    ht_letter_free(letter);
+    if (!LIST_EMPTY(&a->flights) || a->jobs > 0 || has_needed_call(a)) {
+        return HT_OK;
+    }
+    for (uint32_t i = 0; i < a->answers_cap; i++) {
+        if (a->answers[i].open) {
+            hti_cancel_record_start(a, call_of(a, &a->answers[i]),
+                                    &a->answers[i]);
+        }
+    }
+    return HT_OK;
+}
+
+void hti_answer_ask_to_sweep(const ht_actor *a)
+{
+    void *letter =
+        a->answers_open > 0 && a->load == 0 ? ht_letter_new(0) : NULL;
+
+    if (letter != NULL) {
+        ht_letter_send(a->node, (ht_ref){a->node->local_handle, a->pid}, letter,
+                       sweep, ht_letter_free);
+    }
+}
+
+bool hti_answer_is_sweep(struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_LETTER && hti_letter_of(item)->run == sweep;
 }
 
 /* ---- public ------------------------------------------------------------- */

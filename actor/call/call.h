@@ -27,6 +27,7 @@ struct hti_answer {
     uint32_t next_free;
     uint32_t grace_ms; /* see ht_layer_msg */
     bool open;
+    bool detached;                /* Its handler has called ht_call_detach(). */
     struct hti_deadline deadline; /* armed by hti_answer_keep() */
 };
 
@@ -57,6 +58,13 @@ void hti_answer_keep(ht_actor *actor, ht_call call);
 /* Arranges that each open call without a deadline is closed when its caller
  * stops waiting. */
 void hti_answer_heed_cancels(ht_actor *actor);
+/* Asks the actor in a slot to close its open calls if all their callers have
+ * gone, so that a drain need not wait for them.  An actor that has other work
+ * ignores that, so a drain asks repeatedly.  Any thread may call it. */
+void hti_answer_ask_to_sweep(const ht_actor *actor);
+/* Returns whether an item is that request, which runs no code of the program.
+ */
+bool hti_answer_is_sweep(struct hti_item *item);
 /* Answers the open calls whose deadline has passed. */
 void hti_answer_expire(ht_actor *actor);
 /* Answers all open calls of an actor that has ended. */

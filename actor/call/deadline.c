@@ -70,7 +70,11 @@ uint32_t ht_call_left_ms(ht_actor *self, ht_call call)
 
 void ht_call_detach(ht_actor *self)
 {
-    if (hti_is_current(self)) {
-        self->serving = 0;
+    if (!hti_is_current(self)) {
+        return;
     }
+    if (self->serving != 0 && self->serving != HTI_SERVING_CLOSED) {
+        self->answers[self->serving - 1].detached = true;
+    }
+    self->serving = 0;
 }

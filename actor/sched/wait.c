@@ -65,7 +65,7 @@ static bool is_urgent(const ht_actor *a, struct hti_item *item)
         return hti_relation_is_fatal(a, relation_of(item)) ||
                (relation_of(item)->kind == HTI_RELATION_LINK && !a->trap_exit);
     }
-    return hti_cancel_record_is_silent(item);
+    return hti_cancel_record_is_silent(item) || hti_answer_is_sweep(item);
 }
 
 /* The item calls nothing of the program's, but may close its calls. */

@@ -459,6 +459,7 @@ static void drain(ht_actor *self, ht_ref from, uint64_t pid, ht_call call)
         is_busy = hti_dir_leave_groups(node->directory, pid);
         pthread_mutex_unlock(&node->directory->lock);
         is_busy = is_busy || !hti_slot_is_idle(a);
+        hti_answer_ask_to_sweep(a);
     }
     (void)ht_reply_ok(self, call, "\1", is_busy);
 }

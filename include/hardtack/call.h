@@ -259,7 +259,8 @@ HT_API uint32_t ht_call_left_ms(ht_actor *self, ht_call call);
  * Stops the inheritance of deadlines for the rest of the running handler.
  * Normally, the calls that a handler makes time out no later than the call that
  * it is handling; see ht_call_async().  After this function, they are limited
- * only by their own timeouts.
+ * only by their own timeouts.  A node that drains then also waits for the open
+ * call if its caller has gone.
  */
 HT_API void ht_call_detach(ht_actor *self);
 

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node drains while one of its actors keeps a call of another node open. */
+#include "actor/runtime.h"
+#include "tests/node/fixture.h"
+
+/* A drain that must fail gets the time to look at the call twice. */
+#define SHORT_MS 150
+
+static struct log lines = LOG_INIT;
+static ht_node *server, *client;
+static ht_ref keeper;
+static ht_call kept;
+static ht_call_id own_call;
+static atomic_bool is_kept;
+static pthread_mutex_t job_gate = PTHREAD_MUTEX_INITIALIZER;
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+static void job(void *arg)
+{
+    (void)arg;
+    pthread_mutex_lock(&job_gate);
+    pthread_mutex_unlock(&job_gate);
+}
+
+static void job_done(ht_actor *self, void *arg)
+{
+    (void)self, (void)arg;
+}
+
+static ht_err keep(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *how = ht_msg_variant(msg);
+    ht_err err = HT_OK;
+
+    if (strcmp(how, "Detach") == 0) {
+        ht_call_detach(self);
+    } else if (strcmp(how, "Block") == 0) {
+        err = ht_block(self, job, job_done, NULL, NULL);
+    } else if (strcmp(how, "Call") == 0) {
+        err =
+            ht_call_name_async(self, "client@localhost", "echo", "Never", NULL,
+                               0, HT_INFINITE, on_reply, NULL, &own_call);
+    }
+    kept = call;
+    is_kept = true;
+    return ht_may_wait(server) ? ht_sleep(self, HT_INFINITE) : err;
+}
+
+static const ht_behavior keeping = {.handle = keep};
+
+static ht_err ask(ht_actor *self, void *how)
+{
+    return ht_call_name_async(self, "server@localhost", "keeper", how, NULL, 0,
+                              10 * PATIENCE_MS, on_reply, NULL, NULL);
+}
+
+/* Returns the caller, when its call is open. */
+static ht_ref open_call(ht_actor_spec spec, const char *how)
+{
+    static const ht_behavior asking = {.init = ask};
+    ht_ref caller;
+
+    spec.name = "keeper";
+    CHECK_OK(ht_spawn(server, &spec, &keeper));
+    CHECK_OK(ht_spawn(
+        client,
+        &(ht_actor_spec){.behavior = &asking, .arg = (void *)(uintptr_t)how},
+        &caller));
+    WAIT_FOR(is_kept);
+    return caller;
+}
+
+static int setup(void **state)
+{
+    ht_config config = node_config("server", HT_ENCRYPT_NONE, &lines);
+    char address[64];
+
+    (void)state;
+    is_kept = false;
+    server = node_start(&config);
+    config.name = "client";
+    client = node_start(&config);
+    CHECK_OK(ht_connect_wait(client, node_address(server, address), NULL));
+    return 0;
+}
+
+/* Each test leaves nothing that a drain must wait for. */
+static int teardown(void **state)
+{
+    (void)state;
+    CHECK_OK(ht_node_drain(server, PATIENCE_MS));
+    CHECK(ht_is_alive(server, keeper));
+    ht_node_free(client);
+    ht_node_free(server);
+    log_fini(&lines);
+    return 0;
+}
+
+static void check_drain_waits(void)
+{
+    CHECK_ERR(ht_node_drain(server, SHORT_MS), HT_ETIMEDOUT);
+    CHECK(!hti_rt_is_idle(server));
+}
+
+static void check_waits_only_for_a_client(ht_actor_spec spec)
+{
+    open_call(spec, "Poll");
+    check_drain_waits();
+    ht_node_free(client);
+    client = NULL;
+}
+
+TEST(test_a_long_poll)
+{
+    check_waits_only_for_a_client((ht_actor_spec){.behavior = &keeping});
+}
+
+TEST(test_a_handler_that_sleeps)
+{
+    check_waits_only_for_a_client(
+        (ht_actor_spec){.behavior = &keeping, .waits = true});
+}
+
+TEST(test_a_worker)
+{
+    ht_pool_spec pool = {.worker.behavior = &keeping};
+
+    check_waits_only_for_a_client(
+        (ht_actor_spec){.behavior = &ht_pool, .arg = &pool});
+}
+
+static void check_waits_without_caller(const char *how)
+{
+    ht_ref caller = open_call((ht_actor_spec){.behavior = &keeping}, how);
+
+    CHECK_OK(ht_stop_wait(client, caller, NULL, PATIENCE_MS));
+    check_drain_waits();
+}
+
+static void answer(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ht_reply_ok(self, kept, NULL, 0));
+}
+
+TEST(test_a_detached_call)
+{
+    check_waits_without_caller("Detach");
+    CHECK_OK(ht_run_in(server, keeper, answer, NULL, NULL));
+}
+
+TEST(test_an_actor_with_a_job)
+{
+    pthread_mutex_lock(&job_gate);
+    check_waits_without_caller("Block");
+    pthread_mutex_unlock(&job_gate);
+}
+
+static void cancel(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ht_call_cancel(self, own_call));
+}
+
+TEST(test_an_actor_with_a_call_of_its_own)
+{
+    static struct echo echo;
+
+    echo_spawn(client, &echo);
+    check_waits_without_caller("Call");
+    CHECK_OK(ht_run_in(server, keeper, cancel, NULL, NULL));
+}
+
+CHECK_MAIN(setup, teardown)
