@@ -257,9 +257,10 @@ ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
         hti_uplink_ready(node);
     }
     hti_server_take_over(server, true);
-    hti_server_poll(server, timeout_ms == HT_INFINITE
-                                ? UINT64_MAX
-                                : (uint64_t)timeout_ms * 1000000u);
+    hti_server_poll(server,
+                    timeout_ms == HT_INFINITE ? UINT64_MAX
+                                              : (uint64_t)timeout_ms * 1000000u,
+                    true);
     return HT_OK;
 }
 

@@ -19,6 +19,7 @@
 
 #include "actor/call/call.h"
 #include "actor/sched/fiber.h"
+#include "actor/sched/poll.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/slice.h"
 #include "actor/sched/steal.h"
@@ -333,7 +334,8 @@ static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
     unsigned handled;
 
     hti_round_begin(s, now_ns);
-    handled = hti_run_actors(s, budget);
+    handled = s->poll.phase == HTI_POLL_NONE ? hti_run_actors(s, budget)
+                                             : hti_poll_run(s, budget);
     if (hti_thread.last_items != 0) {
         hti_thread.end_turn = false;
         handled += hti_run_actors(s, hti_thread.last_items);
@@ -497,6 +499,7 @@ void hti_scheds_free(ht_node *node)
         while ((deadline = hti_sched_pop_due(s, UINT64_MAX)) != NULL) {
             assert(!deadline->is_timer);
         }
+        free(s->poll.goals);
     }
     free(node->scheds);
     node->scheds = NULL;

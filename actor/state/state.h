@@ -106,6 +106,14 @@ struct hti_thief {
     uint64_t seen_turns[HTI_SCHEDS_MAX];
 };
 
+/* What was waiting when a poll began: see sched/poll.h. */
+struct hti_poll {
+    enum { HTI_POLL_NONE, HTI_POLL_BEGINS, HTI_POLL_CATCHES_UP } phase;
+    bool is_uncounted; /* Too many actors were queued, so all may run. */
+    uint32_t goals_count;
+    struct hti_goal *goals; /* by the index of the slot */
+};
+
 struct hti_sched {
     _Alignas(128) ht_node *node; /* cores fetch cache lines in pairs */
     unsigned index;
@@ -161,6 +169,7 @@ struct hti_sched {
 
     _Atomic uint64_t handled, steals, timers;
     uint32_t timer_number; /* for the id of the next timer; see sched/timer.c */
+    struct hti_poll poll;
 
     /* The slots and actors of this scheduler's threads: see lifecycle/slot.c.
      */

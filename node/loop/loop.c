@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "actor/sched/poll.h"
 #include "actor/sched/slice.h"
 #include "base/os/clock.h"
 #include "node/loop/threads.h"
@@ -27,6 +28,8 @@
  * again.  The turn ends earlier if they take more than half a millisecond. */
 #define TURN_BUDGET  4096
 #define LONG_TURN_NS 100000
+/* After this time, a poll begins no further round for its backlog. */
+#define BACKLOG_NS 10000000
 /* While the loop spins, most checks read only the hot descriptors.  One in this
  * many yields the core and checks all descriptors. */
 #define LOOKS_INTERVAL 16
@@ -472,14 +475,21 @@ loop_round(struct hti_loop *loop, unsigned budget, uint64_t *ret_deadline_ns)
 /* Looks at the descriptors first, for callers that may have been away for
  * long. */
 static bool loop_poll_and_round(struct hti_loop *loop,
+                                bool catches_up,
                                 uint64_t *ret_deadline_ns)
 {
+    uint64_t began_ns = hti_clock_ns();
     bool more;
 
     loop->activity = 0;
-    loop->now_ms = hti_clock_ns() / 1000000u;
+    loop->now_ms = began_ns / 1000000u;
     poll_before_round(loop);
-    more = loop_round(loop, TURN_BUDGET, ret_deadline_ns) == LEFT;
+    hti_poll_track(loop->node, catches_up);
+    do {
+        more = loop_round(loop, TURN_BUDGET, ret_deadline_ns) == LEFT;
+    } while (hti_poll_has_backlog(loop->node) &&
+             hti_clock_ns() - began_ns < BACKLOG_NS);
+    hti_poll_track(loop->node, false);
     return more || loop->activity > 0;
 }
 
@@ -684,7 +694,7 @@ void hti_loop_end(struct hti_loop *loop)
     hti_loop_wake(loop);
 }
 
-void hti_loop_poll(struct hti_loop *loop, uint64_t wait_ns)
+void hti_loop_poll(struct hti_loop *loop, uint64_t wait_ns, bool catches_up)
 {
     uint64_t deadline_ns = 0;
     uint64_t end_ns;
@@ -692,12 +702,12 @@ void hti_loop_poll(struct hti_loop *loop, uint64_t wait_ns)
 
     current_loop = loop;
     hti_sched_enter(loop->node, loop->index);
-    more = loop_poll_and_round(loop, &deadline_ns);
+    more = loop_poll_and_round(loop, catches_up, &deadline_ns);
     if (!more && wait_ns > 0) {
         end_ns = hti_clock_ns();
         end_ns = wait_ns > UINT64_MAX - end_ns ? UINT64_MAX : end_ns + wait_ns;
         loop_sleep(loop, deadline_ns < end_ns ? deadline_ns : end_ns);
-        more = loop_poll_and_round(loop, &deadline_ns);
+        more = loop_poll_and_round(loop, catches_up, &deadline_ns);
     }
     /* Between polls, this thread still counts as its scheduler's thread, so
      * that it need not wait for itself.  But it no longer counts as the loop's

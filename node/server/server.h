@@ -186,7 +186,9 @@ ht_err hti_server_wait(struct hti_server *server,
  * node, other threads no longer poll when they wait. */
 void hti_server_take_over(struct hti_server *server, bool drives);
 /* Runs a single-threaded node once, as hti_loop_poll() does. */
-void hti_server_poll(struct hti_server *server, uint64_t wait_ns);
+void hti_server_poll(struct hti_server *server,
+                     uint64_t wait_ns,
+                     bool catches_up);
 /* Returns whether this process must leave the node alone, because the node is
  * dead (actor/runtime.h), or still runs in the parent of a fork(). */
 bool hti_server_is_foreign(struct hti_server *server);

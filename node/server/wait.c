@@ -76,10 +76,12 @@ void hti_server_take_over(struct hti_server *server, bool drives)
     server->driver = drives ? thread_id() : 0;
 }
 
-void hti_server_poll(struct hti_server *server, uint64_t wait_ns)
+void hti_server_poll(struct hti_server *server,
+                     uint64_t wait_ns,
+                     bool catches_up)
 {
     pthread_mutex_lock(&server->poll_lock);
-    hti_loop_poll(&server->loops[0], wait_ns);
+    hti_loop_poll(&server->loops[0], wait_ns, catches_up);
     pthread_mutex_unlock(&server->poll_lock);
 }
 
@@ -103,7 +105,7 @@ static bool poll_unless_driven(struct hti_server *server, uint64_t ms)
     }
     polls = !has_other_driver(server);
     if (polls) {
-        hti_loop_poll(&server->loops[0], ms * 1000000u);
+        hti_loop_poll(&server->loops[0], ms * 1000000u, false);
     }
     pthread_mutex_unlock(&server->poll_lock);
     return polls;

@@ -135,6 +135,44 @@ TEST(test_quiet_descriptor)
     log_fini(&log);
 }
 
+static ht_err handle_slowly(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)poll(NULL, 0, 1);
+    return echo_handle(self, msg, call);
+}
+
+/* Sends so many messages, and returns how many of them one poll has handled. */
+static unsigned long frame(ht_node *node, unsigned messages)
+{
+    static const ht_behavior slow = {.handle = handle_slowly};
+    struct echo echo = {0};
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &slow, .arg = &echo},
+                      &ref));
+    while (messages-- > 0) {
+        CHECK_OK(ht_cast(node, ref, "", NULL, 0));
+    }
+    CHECK_OK(ht_node_poll(node, 0));
+    CHECK_OK(ht_kill(node, ref));
+    return echo.casts;
+}
+
+/* Each message fills a round.  A busy machine can spoil any one frame. */
+TEST(test_a_poll_handles_what_was_waiting_but_returns)
+{
+    struct log log = LOG_INIT;
+    ht_config config = node_config("game", HT_ENCRYPT_NONE, &log);
+    ht_node *node;
+
+    config.single_threaded = true;
+    node = node_start(&config);
+    WAIT_FOR(frame(node, 3) == 3);
+    CHECK(frame(node, 100) < 100);
+    ht_node_free(node);
+    log_fini(&log);
+}
+
 /* ---- run and stop ------------------------------------------------------- */
 
 static ht_node *signalled;

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rounds of ht_node_poll() finish what was waiting, and little else.  Each
+ * callback moves the test's clock. */
+#include "actor/sched/poll.h"
+#include "actor/sched/slice.h"
+#include "tests/lib/check.h"
+#include "tests/lib/host.h"
+
+#define JOB_NS     20000
+#define JOBS       100
+#define ROUND_JOBS (HTI_ROUND_NS / JOB_NS)
+
+static struct host host;
+static ht_node *node;
+static unsigned jobs, repeats;
+
+static ht_err on_timer(ht_actor *self, const ht_event *event)
+{
+    (void)self, (void)event;
+    host.now_ns += JOB_NS;
+    jobs++;
+    return HT_OK;
+}
+
+static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    return on_timer(self, NULL);
+}
+
+/* It yields for ever if it may wait, and otherwise casts to itself. */
+static ht_err repeat(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    do {
+        host.now_ns += JOB_NS;
+        repeats++;
+    } while (ht_may_wait(node) && ht_sleep(self, 0) == HT_OK);
+    return ht_cast(node, ht_self(self), "", NULL, 0);
+}
+
+static const ht_behavior worker = {.handle = work, .on_event = on_timer};
+static const ht_behavior repeater = {.handle = repeat};
+
+static ht_ref start(ht_actor_spec spec, unsigned messages)
+{
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(node, &spec, &ref));
+    while (messages-- > 0) {
+        CHECK_OK(ht_cast(node, ref, "", NULL, 0));
+    }
+    return ref;
+}
+
+/* Polls once, beside two actors that always have work. */
+static void check_poll(unsigned want)
+{
+    start((ht_actor_spec){.behavior = &repeater}, 1);
+    start((ht_actor_spec){.behavior = &repeater, .waits = true}, 1);
+    hti_poll_track(node, true);
+    do {
+        (void)hti_sched_turn(node, 0, 4096);
+        CHECK(repeats <= ROUND_JOBS + HTI_STRIDE_MAX);
+    } while (hti_poll_has_backlog(node));
+    hti_poll_track(node, false);
+    assert_int_equal(jobs, want);
+    CHECK(repeats >= 2);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    jobs = repeats = 0;
+    node = host_new(&host);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    host_free(&host);
+    return 0;
+}
+
+TEST(test_new_work_gets_one_round)
+{
+    check_poll(0);
+    CHECK(repeats >= ROUND_JOBS);
+}
+
+TEST(test_long_mailboxes)
+{
+    start((ht_actor_spec){.behavior = &worker}, JOBS);
+    start((ht_actor_spec){.behavior = &worker, .waits = true}, JOBS);
+    start((ht_actor_spec){.behavior = &worker, .when_full = HT_DROP_OLDEST},
+          JOBS);
+    check_poll(3 * JOBS);
+}
+
+TEST(test_many_actors)
+{
+    for (unsigned i = 0; i < 10 * JOBS; i++) {
+        start((ht_actor_spec){.behavior = &worker}, 1);
+    }
+    check_poll(10 * JOBS);
+}
+
+TEST(test_messages_before_and_in_a_pool)
+{
+    ht_pool_spec pool = {.worker.behavior = &worker, .workers = 2};
+
+    start((ht_actor_spec){.behavior = &ht_pool, .arg = &pool}, JOBS);
+    (void)hti_sched_turn(node, 0, 4096);
+    start((ht_actor_spec){.behavior = &ht_pool, .arg = &pool}, JOBS);
+    check_poll(2 * JOBS);
+}
+
+static void start_timers(ht_actor *self, void *arg)
+{
+    for (unsigned i = 0; i < JOBS; i++) {
+        CHECK_OK(ht_timer_start(self, 1, 0, arg, &(ht_timer_id){0}));
+    }
+}
+
+TEST(test_timers_that_are_due)
+{
+    ht_ref ref = start((ht_actor_spec){.behavior = &worker}, 0);
+
+    CHECK_OK(ht_run_in(node, ref, start_timers, NULL, NULL));
+    host_run(&host);
+    host.now_ns += 2000000;
+    check_poll(JOBS);
+}
+
+CHECK_MAIN(setup, teardown)
