@@ -2,7 +2,8 @@
 /* test_stress.c - threads and actors of two real nodes use the public functions
  * at random, in every kind of callback, while actors are ended, the link is
  * dropped, and at last the nodes stop.  Answers are right, an actor's callbacks
- * do not overlap, and each drop runs once.  The sanitizers check the rest.
+ * do not overlap, and each drop runs once.  Bystanders, which nobody ends,
+ * answer every call.  The sanitizers check the rest.
  *
  * HT_STRESS=N runs N rounds. */
 #include "tests/node/fixture.h"
@@ -68,6 +69,9 @@ static void act(ht_actor *self, uint32_t depth)
     step(ht_actor_node(self), depth + 1);
     MUST(ht_current() == self);
     s->busy = false;
+    if (dice(ht_actor_node(self), 100) == 0) {
+        (void)ht_actor_fail(self, "at random");
+    }
 }
 
 /* ---- steps of threads and actors ---------------------------------------- */
@@ -419,6 +423,38 @@ static const ht_actor_spec servers[SERVERS] = {
     {.behavior = &ht_pool, .arg = &keyed},
 };
 
+/* ---- bystanders --------------------------------------------------------- */
+
+static ht_err echo(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_bytes args = ht_msg_args(msg);
+
+    MUST(!ht_may_wait(ht_actor_node(self)) || ht_sleep(self, 0) == HT_OK);
+    return ht_reply_ok(self, call, args.data, args.len);
+}
+
+static const ht_behavior echoing = {.handle = echo};
+static ht_pool_spec echoes = {
+    .worker.behavior = &echoing, .workers = 1, .workers_max = 2, .idle_ms = 10};
+static const ht_actor_spec bystanders[] = {
+    {.name = "plain", .behavior = &echoing},
+    {.name = "waiting", .behavior = &echoing, .waits = true},
+    {.name = "pool", .behavior = &ht_pool, .arg = &echoes},
+};
+
+/* The calls stay on their node, because the link is dropped now and then. */
+static void ask_bystanders(ht_node *node, uint32_t id)
+{
+    for (size_t i = 0; i < COUNT(bystanders); i++) {
+        ht_reply reply;
+
+        MUST(ht_call_name_wait(node, NULL, bystanders[i].name, "Q", &id,
+                               sizeof id, PATIENCE_MS, &reply) == HT_OK);
+        check_reply(&reply, id);
+        ht_reply_fini(&reply);
+    }
+}
+
 /* ---- rounds ------------------------------------------------------------- */
 
 static ht_node *start(const char *name, struct log *log)
@@ -439,6 +475,9 @@ static ht_node *start(const char *name, struct log *log)
         children[i].actor.mailbox_messages_max = 4;
     }
     CHECK_OK(ht_supervisor_start(node, &spec, &ref));
+    for (size_t i = 0; i < COUNT(bystanders); i++) {
+        CHECK_OK(ht_spawn(node, &bystanders[i], NULL));
+    }
     return node;
 }
 
@@ -452,6 +491,7 @@ static void *run(void *node)
             (void)!ht_connect(node, node_address(nodes[1], address), NULL);
         }
         step(node, 0);
+        ask_bystanders(node, i);
     }
     return NULL;
 }
