@@ -67,10 +67,11 @@ struct instance {
     size_t state_bytes, posts_bytes;
     uint32_t posts_count, open_calls, kept_count;
     bool interleave, woken, changed, waiting;
-    bool from_manager; /* the next message is */
-    bool in_post;      /* the most recent message is a post */
-    bool urgent;       /* send the changes, although a call is open */
-    const char *id;    /* the end of name */
+    bool failed_in_init; /* by ht_actor_fail(), so terminate still runs */
+    bool from_manager;   /* the next message is */
+    bool in_post;        /* the most recent message is a post */
+    bool urgent;         /* send the changes, although a call is open */
+    const char *id;      /* the end of name */
     char name[];
 };
 
@@ -386,6 +387,7 @@ static ht_err run_init(ht_actor *self, struct instance *instance)
                      : HT_OK;
 
     instance->woken = err == HT_OK;
+    instance->failed_in_init = ht_has_failed(self);
     return err;
 }
 
@@ -595,7 +597,8 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
                 hti_bytes_of(why->text[0] != '\0' ? why->text
                                                   : "the entity has stopped"));
     }
-    if (!instance->woken && why->kind == HT_EXIT_FAILED) {
+    if ((!instance->woken || instance->failed_in_init) &&
+        why->kind == HT_EXIT_FAILED) {
         instance->end->kind = HTE_NOT_WOKEN;
     }
     if (instance->woken && instance->program->terminate != NULL) {
