@@ -19,6 +19,9 @@
 #define MAILBOX_MESSAGES_DEFAULT 4096
 #define MAILBOX_BYTES_DEFAULT    (1024 * 1024)
 #define TURN_AT_END              1024
+/* A stop keeps this share of its time free, for the levels above a branch that
+ * only just ends in time. */
+#define STOP_MARGIN_SHARE 16
 
 static void node_init(ht_node *node, const struct hti_rt_config *config)
 {
@@ -130,6 +133,14 @@ void hti_rt_drain(ht_node *node, uint32_t timeout_ms)
     atomic_store(&node->drains_until_ms,
                  timeout_ms != HT_INFINITE ? ht_now_ms(node) + timeout_ms : 0);
     hti_rt_refuse(node);
+}
+
+void hti_rt_stop_by(ht_node *node, uint64_t end_ms)
+{
+    uint64_t now_ms = ht_now_ms(node);
+    uint64_t left_ms = end_ms > now_ms ? end_ms - now_ms : 0;
+
+    atomic_store(&node->stops_by_ms, end_ms - left_ms / STOP_MARGIN_SHARE);
 }
 
 /* Whether another actor ends it, in order: a supervisor's child, a reaper, and

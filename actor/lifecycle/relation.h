@@ -165,6 +165,10 @@ void hti_relations_sever_waits(struct hti_relation_batch *batch, ht_ref ref);
 /* Returns the youngest actor that the owner's end must wait for, or 0.  Only
  * the owner's runner may call it. */
 uint64_t hti_relation_owned(const ht_actor *owner);
+/* Works like hti_relation_owned() for up to max actors, the youngest first, and
+ * returns their number.  ret_pids may be NULL. */
+size_t
+hti_relation_list_owned(const ht_actor *owner, uint64_t *ret_pids, size_t max);
 /* Changes the link between the running actor and the target of the key, if
  * there is one.  The running actor then owns the target, but is not told of its
  * end. */

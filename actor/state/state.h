@@ -489,10 +489,12 @@ struct ht_node {
 
     _Atomic unsigned epoch; /* in which it has started, or was adopted */
     _Atomic bool has_told_dead, has_told_alone; /* Each is logged once. */
+    _Atomic bool has_told_hurry;                /* So is this. */
     _Atomic bool stopping;                      /* only reapers may start */
     _Atomic bool refusing;                      /* no new actors */
     /* By ht_now_ms(): when the time for the node's drain is over, or 0. */
     _Atomic uint64_t drains_until_ms;
+    _Atomic uint64_t stops_by_ms; /* see hti_rt_stop_by(); 0: no deadline */
     /* The latest result of has_untried() in bit 0, and above that the time
      * until which it may be used: see supervise/deputy.c. */
     _Atomic uint64_t untried;

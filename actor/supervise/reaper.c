@@ -4,9 +4,9 @@
 #include "actor/supervise/reaper.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/stop_pace.h"
 #include "actor/state/state.h"
 #include "actor/supervise/deputy.h"
 
@@ -15,22 +15,41 @@ static void stop_at_once(ht_actor *self, ht_ref ref)
     (void)hti_supervised_stop(self, ref, HT_INFINITE, true);
 }
 
-struct reaper {
-    size_t left; /* children[left - 1] is being stopped */
-    ht_monitor_id monitor;
-    ht_timer_id timer; /* 0: none */
-    struct hti_reap children[];
+struct child {
+    struct hti_reap reap;
+    ht_timer_id timer; /* when it is killed; 0: never */
 };
 
-/* Stop the last child that is left. */
+/* The children from `first` to `left - 1` are the batch that is being stopped.
+ * Only the last of them is monitored.  If another one ends sooner, its monitor
+ * fires as soon as it is made. */
+struct reaper {
+    size_t first, left;
+    struct hti_stop_pace pace;
+    ht_monitor_id monitor;
+    struct child children[];
+};
+
+static void stop_batch(ht_actor *self, struct reaper *reaper)
+{
+    size_t count = hti_stop_pace_next(&reaper->pace, self->node, reaper->left);
+
+    while (count-- > 0) {
+        struct child *child = &reaper->children[--reaper->first];
+
+        child->timer = hti_supervised_stop(self, child->reap.ref,
+                                           child->reap.shutdown_ms, true);
+    }
+}
+
+/* Awaits the last child that is left, which may begin the next batch. */
 static ht_err reap_last(ht_actor *self, struct reaper *reaper)
 {
-    const struct hti_reap *child = &reaper->children[reaper->left - 1];
-    ht_err err = ht_monitor(self, child->ref, &reaper->monitor);
+    const struct child *child = &reaper->children[reaper->left - 1];
+    ht_err err = ht_monitor(self, child->reap.ref, &reaper->monitor);
 
-    if (err == HT_OK) {
-        reaper->timer =
-            hti_supervised_stop(self, child->ref, child->shutdown_ms, true);
+    if (err == HT_OK && reaper->first == reaper->left) {
+        stop_batch(self, reaper);
     }
     return err;
 }
@@ -45,20 +64,15 @@ static ht_err reaper_event(ht_actor *self, const ht_event *event)
 {
     struct reaper *reaper = ht_state(self);
 
-    if (reaper->left == 0) {
-        return HT_OK;
-    }
-    if (event->kind == HT_EVENT_TIMER &&
-        event->u.timer.timer.id == reaper->timer.id) {
-        reaper->timer.id = 0;
-        ht_kill(ht_actor_node(self), reaper->children[reaper->left - 1].ref);
+    if (event->kind == HT_EVENT_TIMER) {
+        for (size_t i = reaper->first; i < reaper->left; i++) {
+            if (reaper->children[i].timer.id == event->u.timer.timer.id) {
+                ht_kill(self->node, reaper->children[i].reap.ref);
+            }
+        }
     } else if (event->kind == HT_EVENT_DOWN &&
                event->u.down.monitor.id == reaper->monitor.id) {
-        if (reaper->timer.id != 0) {
-            ht_timer_cancel(self, reaper->timer);
-            reaper->timer.id = 0;
-        }
-        reaper->left--;
+        ht_timer_cancel(self, reaper->children[--reaper->left].timer);
         if (reaper->left > 0) {
             return reap_last(self, reaper);
         }
@@ -75,7 +89,7 @@ static void reaper_terminate(ht_actor *self, const ht_exit *why)
     /* If the reaper itself is ended early, the others are told to stop at
      * once. */
     while (reaper->left > 0) {
-        stop_at_once(self, reaper->children[--reaper->left].ref);
+        stop_at_once(self, reaper->children[--reaper->left].reap.ref);
     }
     free(reaper);
 }
@@ -95,10 +109,12 @@ void hti_reap(ht_node *node, const struct hti_reap *children, size_t count)
     if (count == 0) {
         return;
     }
-    reaper = calloc(1, sizeof *reaper + count * sizeof *children);
+    reaper = calloc(1, sizeof *reaper + count * sizeof reaper->children[0]);
     if (reaper != NULL) {
-        reaper->left = count;
-        memcpy(reaper->children, children, count * sizeof *children);
+        reaper->first = reaper->left = count;
+        for (size_t i = 0; i < count; i++) {
+            reaper->children[i].reap = children[i];
+        }
         spec.arg = reaper;
         if (hti_spawn_flagged(node, &spec, HTI_ACTOR_REAPER | HTI_ACTOR_SYSTEM,
                               &ref) == HT_OK) {

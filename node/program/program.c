@@ -308,10 +308,11 @@ ht_err hti_program_drain(struct hti_program *program)
 
 static void drain(struct hti_program *program)
 {
+    uint64_t end_ms = ht_now_ms(program->node) + time_of(program, ALL);
     ht_err err;
 
-    atomic_store(&hti_server_of(program->node)->end_ms,
-                 ht_now_ms(program->node) + time_of(program, ALL));
+    atomic_store(&hti_server_of(program->node)->end_ms, end_ms);
+    hti_rt_stop_by(program->node, end_ms);
     hti_program_notify(program, "STOPPING=1\n");
     notice(program);
     err = hti_program_drain(program);
@@ -351,11 +352,12 @@ static void stop_early(const struct hti_program *program)
     struct hti_server *server = hti_server_of(program->node);
     uint64_t end_ms = atomic_load(&server->end_ms);
     uint64_t now_ms = ht_now_ms(program->node);
+    uint32_t half_ms = end_ms > now_ms ? (uint32_t)((end_ms - now_ms) / 2) : 0;
 
+    hti_rt_stop_by(program->node, now_ms + half_ms);
     hti_rt_stop_early(program->node);
-    (void)hti_server_wait(server, has_stopped_early, program->node,
-                          end_ms > now_ms ? (uint32_t)((end_ms - now_ms) / 2)
-                                          : 0);
+    (void)hti_server_wait(server, has_stopped_early, program->node, half_ms);
+    hti_rt_stop_by(program->node, end_ms);
 }
 
 static void drain_and_end(struct hti_program *program)
