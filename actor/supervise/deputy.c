@@ -40,6 +40,7 @@ struct deputy {
     bool is_spawning;
     bool
         is_draining; /* the stop waits until the child has answered its calls */
+    bool has_left_groups;    /* the child has answered a request to drain */
     bool is_on_probation;    /* see holdback.h */
     const char *stop_text;   /* NULL: it has not been asked to stop */
     uint64_t peers_until_ms; /* 0: it has not waited for peers */
@@ -113,13 +114,17 @@ static bool gives_up(ht_actor *self)
            (node->stopping && ht_now_ms(node) >= node->drains_until_ms);
 }
 
+/* A child that has only left its groups is reported as busy once, because
+ * messages may be on their way to it.  They get one more round trip to arrive,
+ * but no pause, since the pauses of many idle children would add up. */
 static void on_drain_answer(ht_actor *self, const ht_reply *reply, void *arg)
 {
     struct deputy *d = self->state;
 
     (void)arg;
     d->is_draining = d->is_draining && reply->err == HT_OK && reply->len > 0;
-    wake_after(self, d->is_draining ? DRAIN_LOOK_MS : 0);
+    wake_after(self, d->is_draining && d->has_left_groups ? DRAIN_LOOK_MS : 0);
+    d->has_left_groups = true;
 }
 
 /* This node's drain has not waited for a child in another process.  So that
