@@ -22,6 +22,7 @@ struct hti_timer {
     uint64_t interval_ns;
     void *arg;
     bool for_answers; /* calls hti_answer_expire() */
+    bool is_spare;    /* see hti_timer_spare_new() */
     ht_msg *msg;      /* of ht_send_after() */
     ht_ref to;
 };
@@ -30,6 +31,11 @@ ht_err hti_timer_new(ht_actor *self,
                      uint64_t deadline_ns,
                      uint64_t interval_ns,
                      struct hti_timer **ret_timer);
+/* A spare timer can be started when there is no memory.  The first function
+ * makes one that does not run, or returns NULL.  It lives as long as the actor.
+ * The second starts it, unless its previous event is still to come.  (run) */
+struct hti_timer *hti_timer_spare_new(ht_actor *self, void *arg);
+void hti_timer_spare_start(struct hti_timer *spare, uint32_t after_ms);
 void hti_timer_stop(ht_actor *self, struct hti_timer *timer); /* (run) */
 /* Stops all timers of an actor that ends.  (run) */
 void hti_timer_end(ht_actor *self);

@@ -30,6 +30,7 @@
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/registry/directory.h"
+#include "actor/sched/timer.h"
 #include "actor/supervise/deputy.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/reaper.h"
@@ -41,6 +42,9 @@
 #define INTENSITY_MAX     65536
 #define PAUSE_MIN_MS      1
 #define PERIOD_MS_DEFAULT 5000
+/* A pause has this id if there was no memory for its timer.  All such pauses
+ * end together, with the supervisor's spare timer. */
+#define SPARE_PAUSE UINT64_MAX
 
 /* A caller waits here until a child has been added or removed.  If the wait is
  * cancelled first, the supervisor frees this. */
@@ -95,6 +99,7 @@ struct supervisor {
     struct child *children; /* in their order */
     struct child *running;
     struct children due[QUEUES];
+    struct hti_timer *spare;
     size_t pauses;          /* children that have one */
     struct child *stopping; /* told to stop, not ended yet; or NULL */
     ht_timer_id timer;      /* when stopping is killed; 0: never */
@@ -360,30 +365,40 @@ static bool end_allowed(struct supervisor *sup, struct end end)
     return true;
 }
 
-static ht_err pause_begin(struct supervisor *sup, struct child *child)
+static void pause_begin(struct supervisor *sup, struct child *child)
 {
     uint64_t random;
     uint32_t pause_ms;
-    ht_err err;
 
     hti_rt_random(ht_actor_node(sup->self), &random, sizeof random);
     pause_ms = hti_backoff_next(&child->backoff,
                                 ht_now_ms(ht_actor_node(sup->self)), random);
     pause_end(sup, child);
-    err = ht_timer_start(sup->self, pause_ms, 0, child, &child->pause);
-    sup->pauses += err == HT_OK;
-    return err;
+    if (ht_timer_start(sup->self, pause_ms, 0, child, &child->pause) != HT_OK) {
+        child->pause.id = SPARE_PAUSE;
+        hti_timer_spare_start(sup->spare, pause_ms);
+    }
+    sup->pauses++;
 }
 
-/* Mark what must stop and start because a child has failed.  HT_ENOMEM. */
-static ht_err plan_restart(struct supervisor *sup, struct child *failed)
+static void pause_expire(struct supervisor *sup, struct child *child)
+{
+    pause_end(sup, child);
+    if (sup->strategy == HT_ONE_FOR_ONE) {
+        requeue(sup, child);
+    }
+}
+
+/* Mark what must stop and start because a child has failed. */
+static void plan_restart(struct supervisor *sup, struct child *failed)
 {
     struct child *child;
 
     failed->start_due = true;
+    pause_begin(sup, failed);
     if (sup->strategy == HT_ONE_FOR_ONE) {
         set_queued(sup, failed, STARTS, false);
-        return pause_begin(sup, failed);
+        return;
     }
     for (child = sup->strategy == HT_ONE_FOR_ALL ? sup->children : failed;
          child != NULL; child = child->hh.next) {
@@ -394,7 +409,6 @@ static ht_err plan_restart(struct supervisor *sup, struct child *failed)
         }
         requeue(sup, child);
     }
-    return pause_begin(sup, failed);
 }
 
 /* ---- stopping and starting ---------------------------------------------- */
@@ -460,7 +474,8 @@ start_failed(struct supervisor *sup, struct child *child, ht_err err)
     hti_child_set_error(child->health, "start", hti_init_failure(err));
     hti_child_count_restart(child->health, true);
     await_remains(sup, child);
-    return plan_restart(sup, child);
+    plan_restart(sup, child);
+    return HT_OK;
 }
 
 /* Returns the next child to start, or NULL.  While a child waits out its pause,
@@ -515,7 +530,6 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
     bool is_lost =
         child->remote != NULL &&
         (why->kind == HT_EXIT_NOCONNECTION || why->kind == HT_EXIT_SHUTDOWN);
-    ht_err err;
 
     HASH_DELETE(by_ref, sup->running, child);
     child->ref = (ht_ref){0, 0};
@@ -546,10 +560,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
             return HT_EFAILED;
         }
         hti_child_count_restart(child->health, !is_lost);
-        err = plan_restart(sup, child);
-        if (err != HT_OK) {
-            return err;
-        }
+        plan_restart(sup, child);
     } else if (child->restart == HT_TEMPORARY && !child->start_due) {
         child->forget = true;
         requeue(sup, child);
@@ -561,11 +572,16 @@ static ht_err sup_event(ht_actor *self, const ht_event *event)
 {
     struct supervisor *sup = ht_state(self);
 
-    if (event->kind == HT_EVENT_TIMER && event->u.timer.arg != NULL) {
-        pause_end(sup, event->u.timer.arg);
-        if (sup->strategy == HT_ONE_FOR_ONE) {
-            requeue(sup, event->u.timer.arg);
+    if (event->kind == HT_EVENT_TIMER && event->u.timer.arg == sup) {
+        for (struct child *c = sup->children; c != NULL; c = c->hh.next) {
+            if (c->pause.id == SPARE_PAUSE) {
+                pause_expire(sup, c);
+            }
         }
+        return advance(sup);
+    }
+    if (event->kind == HT_EVENT_TIMER && event->u.timer.arg != NULL) {
+        pause_expire(sup, event->u.timer.arg);
         return advance(sup);
     }
     if (event->kind == HT_EVENT_TIMER) {
@@ -851,7 +867,8 @@ static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
     struct supervisor *sup =
         calloc(1, sizeof *sup + spec->intensity * sizeof sup->latest[0]);
 
-    if (sup == NULL) {
+    if (sup == NULL || (sup->spare = hti_timer_spare_new(self, sup)) == NULL) {
+        free(sup);
         return NULL;
     }
     sup->self = self;

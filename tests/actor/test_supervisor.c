@@ -733,4 +733,25 @@ TEST(test_a_start_without_memory_leaves_nothing)
     }
 }
 
+/* One of these allocations is the timer of the pause. */
+TEST(test_a_restart_survives_each_failed_allocation)
+{
+    for (ht_strategy s = HT_ONE_FOR_ONE; s <= HT_REST_FOR_ONE; s++) {
+        CHECK_OK(start(s, HT_PERMANENT));
+        for (long n = 0; n < 20; n++) {
+            int starts = b.starts;
+
+            CHECK_OK(ht_kill(node, child("b")));
+            hti_alloc_fail_after(n / 2 + 1);
+            host_run(&host);
+            hti_alloc_fail_after(0);
+            host_advance(&host, 20000);
+            CHECK(ht_is_alive(node, sup));
+            assert_int_equal(b.starts, starts + 1);
+            CHECK(ht_is_alive(node, child("a")) &&
+                  ht_is_alive(node, child("c")));
+        }
+    }
+}
+
 CHECK_MAIN(setup, teardown)
