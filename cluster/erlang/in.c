@@ -90,6 +90,8 @@ static void deliver(struct hti_link *link, struct delivery *d)
     if (err != HT_OK && d->origin.tag != 0) {
         hti_cluster_remote_ops.reply(link->cluster, &d->origin, err, "", NULL,
                                      0);
+    } else if (err == HT_ENOMEM) {
+        link->failed = err; /* Later casts must not arrive after a gap. */
     }
     ht_term_fini(&d->args);
 }

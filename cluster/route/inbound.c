@@ -72,12 +72,17 @@ void hti_inbound_dropped(struct hti_link *link,
     hti_link_denied(link, "send", what);
 }
 
+/* A cast that is lost for lack of memory takes the link down.  Otherwise later
+ * casts would arrive, and nobody would learn of the gap. */
 static void cast_refused(void *arg, const struct hti_view *view, ht_err err)
 {
     struct hti_link *link = arg;
 
     hti_cast_counts_add(link->cluster, link->via, HTI_CAST_ENDED, 1);
     hti_inbound_dropped(link, view, err);
+    if (err == HT_ENOMEM) {
+        link->failed = err;
+    }
 }
 
 /* They must ascend.  With one actor named many times, a peer could make it work
@@ -161,7 +166,7 @@ static void on_cast(struct hti_link *link,
     if (run.len > 0 && (link->capabilities & HTI_CAP_RUNS) != 0) {
         struct hti_pb_in rest = hti_pb_open(run);
 
-        while (hti_run_next(&rest, &view.args)) {
+        while (link->failed == HT_OK && hti_run_next(&rest, &view.args)) {
             deliver_cast(link, &view);
         }
     }

@@ -92,6 +92,9 @@ static void on_message(struct hti_uplink *uplink, const struct hti_record *r)
 
         reply.tag = ht_sender_id(view.to);
         (void)hti_wire_send(&uplink->wire, &reply);
+    } else if (err == HT_ENOMEM) {
+        /* Later casts must not arrive after a gap. */
+        hti_wire_break(&uplink->wire, err, "there is no memory for a cast");
     }
 }
 

@@ -293,6 +293,18 @@ static bool reaches(uint64_t pid)
     return probes[pid].casts > before;
 }
 
+TEST(test_a_cast_without_memory_takes_the_link_down)
+{
+    connected(USUAL);
+    CHECK(reaches(NAMED));
+    hti_alloc_fail_after(1);
+    erl_send(&e, TERM("{22, %t, %t}", P, erl_actor(NAMED)), TERM("hello"));
+    pipe_settle(w);
+    hti_alloc_fail_after(0);
+    assert_int_equal(probes[NAMED].casts, 1);
+    is_closed(&e);
+}
+
 TEST(test_a_pid_that_was_sent_may_be_used)
 {
     ht_term t = HT_TERM_INIT;

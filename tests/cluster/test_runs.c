@@ -135,4 +135,31 @@ TEST(test_runs_keep_every_cast_as_it_is)
     }
 }
 
+/* check_cast() fails at a gap. */
+TEST(test_a_cast_without_memory_takes_the_link_down)
+{
+    unsigned cut_short = 0;
+
+    for (long nth = 1; nth <= 20; nth++) {
+        struct probe watcher = {0};
+
+        start(NULL);
+        CHECK_OK(probe_spawn(a, NULL, false, &watcher));
+        CHECK_OK(probe_monitor(a, &watcher, targets[0]));
+        pipe_settle(w);
+        while (sent < 12) {
+            send_cast(
+                (struct cast){0, "n", sent < 8 ? 8 : 2 * HTI_RUN_ARGS_MAX});
+        }
+        hti_alloc_fail_after(nth);
+        pipe_settle(w);
+        hti_alloc_fail_after(0);
+        pipe_run(w, 20000);
+        CHECK(received == sent || watcher.downs == 1);
+        cut_short += received > 0 && received < sent;
+        pipe_free(w);
+    }
+    CHECK(cut_short > 8);
+}
+
 CHECK_MAIN(NULL, NULL)

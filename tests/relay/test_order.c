@@ -202,4 +202,33 @@ EVERYWHERE(the_same_error_from_a_handler_is_no_refusal)
     SAW(&b, "Keep ");
 }
 
+/* ---- without memory ----------------------------------------------------- */
+
+TEST(test_a_cast_without_memory_leaves_no_gap)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        struct pipe_process *shop;
+        bool is_up = i == 0;
+
+        scene_start(1);
+        shop = scene.processes[SHOP];
+        (void)witness_at(&a, is_up ? SHOP : PARENT, NULL);
+        (void)witness_at(&b, is_up ? PARENT : SHOP, NULL);
+        to_b = ref_for(a.node, &b);
+        CHECK_OK(ht_cast(a.node, to_b, "One", NULL, 0));
+        settle();
+        CHECK_OK(ht_cast(a.node, to_b, "Two", NULL, 0));
+        CHECK_OK(ht_cast(a.node, to_b, "Three", NULL, 0));
+        pipe_settle(scene.world);
+        hti_alloc_fail_after(1);
+        CHECK((is_up ? pipe_process_up : pipe_process_down)(shop, SIZE_MAX));
+        hti_alloc_fail_after(0);
+        settle();
+        SAW(&b, "One ");
+        CHECK_ERR(is_up ? shop->broken : hti_uplink_wire(shop->uplink)->err,
+                  HT_ENOMEM);
+        scene_stop();
+    }
+}
+
 CHECK_MAIN(NULL, NULL)
