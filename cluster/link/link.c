@@ -117,6 +117,9 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
             return HT_ENOMEM;
         }
     }
+    if (out->end < end && out->end - link->peer_has < link->asked_ack_bytes) {
+        hti_thin_idle(&link->window.thin);
+    }
     return (int)cut_to(batch, iov, hti_stream_peek(out, iov, max));
 }
 

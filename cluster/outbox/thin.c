@@ -24,8 +24,8 @@ static double span_ns(uint64_t rtt_ns)
 }
 
 /* Returns how far the bound may shrink after a measurement with a full window.
- * The first one of a burst includes the idle time before it, so it takes only a
- * quarter.  A stall of a busy line takes half, which the bytes that arrive
+ * The first one of a burst may include the slow start of TCP, so it takes only
+ * a quarter.  A stall of a busy line takes half, which the bytes that arrive
  * together after it can only just give back. */
 static uint64_t least_after(const struct hti_thin *thin,
                             const struct hti_thin_ack *ack,
@@ -49,14 +49,16 @@ void hti_thin_acked(struct hti_thin *thin, const struct hti_thin_ack *ack)
     uint64_t least = hti_thin_bound(thin);
 
     if (took_ns >= least_ns) {
-        if (thin->was_full) {
+        bool was_busy = thin->was_full && !thin->was_idle;
+
+        if (was_busy) {
             least = least_after(thin, ack, took_ns);
         }
         thin->full_times =
-            thin->was_full ? MIN(thin->full_times + 1, STANDING_TIMES) : 0;
+            was_busy ? MIN(thin->full_times + 1, STANDING_TIMES) : 0;
         thin->since_ns = ack->now_ns;
         thin->since = ack->acked;
-        thin->was_full = false;
+        thin->was_full = thin->was_idle = false;
         thin->began_with = MAX(least, measured);
     }
     /* After a lost packet, TCP delivers a whole window at once, which looks
@@ -70,6 +72,10 @@ void hti_thin_acked(struct hti_thin *thin, const struct hti_thin_ack *ack)
         least = MAX(least, 2 * thin->held_bytes);
     }
     thin->bound = MAX(least, measured);
+    /* If the window was full, the writer finds out whether more is queued. */
+    if (ack->is_last && thin->held_bytes == 0) {
+        hti_thin_idle(thin);
+    }
 }
 
 /* The result is a power of two, so it seldom changes.  Each change is told to

@@ -29,6 +29,7 @@ struct hti_thin {
     uint64_t since;      /* the bytes that were acknowledged then */
     uint64_t began_with; /* the bound then */
     bool was_full;       /* since then */
+    bool was_idle;       /* since then */
     unsigned full_times; /* the latest measurements with a full window */
 };
 
@@ -51,6 +52,14 @@ static inline void hti_thin_held(struct hti_thin *thin, uint64_t bytes)
 {
     thin->held_bytes = bytes;
     thin->was_full = thin->was_full || bytes != 0;
+}
+
+/* Notes that the link has nothing to send, and awaits no acknowledgement.  The
+ * time that follows says nothing about the rate of the line. */
+static inline void hti_thin_idle(struct hti_thin *thin)
+{
+    thin->was_idle = true;
+    thin->full_times = 0;
 }
 
 void hti_thin_acked(struct hti_thin *thin, const struct hti_thin_ack *ack);

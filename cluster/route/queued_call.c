@@ -7,10 +7,11 @@
  *
  * If a link is offered more than it can carry, its queue grows until each call
  * leaves just before its deadline, and no answer comes in time.  So while the
- * queue stands, a call is refused if its time cannot cover the way there and
- * back.  That alone would leave no time for the handler.  So after such a
- * refusal, calls are also refused if they have waited for half of their time,
- * as in an overloaded mailbox (base/data/overload.h). */
+ * queue stands, a call that has waited in it is refused if its time cannot
+ * cover the way there and back.  That alone would leave no time for the
+ * handler.  So after such a refusal, calls are also refused if they have waited
+ * for half of their time, as in an overloaded mailbox (base/data/overload.h).
+ */
 #include "actor/call/shed.h"
 #include "base/data/bytes.h"
 #include "cluster/route/route.h"
@@ -53,7 +54,7 @@ static bool is_too_late(struct hti_link *link,
     uint64_t now_ms;
     bool is_overloaded, is;
 
-    if (way_ms == 0 || timeout_ms > HTI_SHED_MS_MAX) {
+    if (waited_ms == 0 || way_ms == 0 || timeout_ms > HTI_SHED_MS_MAX) {
         return false;
     }
     now_ms = now_us(link) / 1000;

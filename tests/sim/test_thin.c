@@ -330,6 +330,38 @@ TEST(test_an_outage_is_no_overload)
     assert_int_equal(asked.ok, 10);
 }
 
+/* Each burst fills the window, but the line is idle nearly all the time. */
+TEST(test_pauses_do_not_make_a_fast_line_thin)
+{
+    begin_with(1, 1000000, 2);
+    for (unsigned i = 0; i < 20; i++) {
+        for (unsigned burst = 0; burst < 3; burst++) {
+            SEND(CALL, .size = (300 + 7 * i) * KIB);
+            ht_sim_run(sim, 600 + i % 4 * 200);
+        }
+        /* The second call waits for the first. */
+        SEND(CALL, .count = 2, .size = 1000 * KIB, .timeout_ms = 200);
+        ht_sim_run(sim, 1000);
+    }
+    assert_int_equal(asked.refused, 0);
+    assert_int_equal(asked.ok, 100);
+}
+
+/* The line becomes fast when the last bytes of an upload are under way. */
+TEST(test_a_call_that_has_not_waited_is_sent)
+{
+    begin(256);
+    SEND(CAST, .size = 200 * KIB);
+    while (first_link()->out.end < 200 * KIB ||
+           first_link()->window.thin.held_bytes != 0) {
+        ht_sim_run(sim, 1);
+    }
+    set_rate(1000000);
+    SEND(CALL, .size = 1000 * KIB);
+    ht_sim_run(sim, 5000);
+    assert_int_equal(asked.ok, 1);
+}
+
 /* ---- the window --------------------------------------------------------- */
 
 TEST(test_small_calls_pass_a_flood)
