@@ -60,7 +60,9 @@ static ht_ref supervise(unsigned count, const ht_behavior *behavior, void *arg)
     char ids[LEAVES_MAX][12];
     ht_ref ref;
 
-    CHECK(children != NULL);
+    if (children == NULL) {
+        abort();
+    }
     for (unsigned i = 0; i <= count; i++) {
         (void)snprintf(ids[i], sizeof(ids[i]), "%u", i);
         children[i] = (ht_child_spec){
