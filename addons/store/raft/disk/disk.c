@@ -269,6 +269,31 @@ static int disk_sync_dir(void *arg)
     return fsync(dir->fd) == 0 ? 0 : -errno;
 }
 
+/* Only a file that was deleted meanwhile is left out.  Any other failure is an
+ * error, because a member that overlooks its files would create new ones. */
+static int list_files(DIR *list,
+                      void (*fn)(const char *name, uint64_t size, void *fn_arg),
+                      void *fn_arg)
+{
+    struct dirent *entry;
+    struct stat st;
+
+    for (errno = 0; (entry = readdir(list)) != NULL; errno = 0) {
+        if (entry->d_type != DT_REG && entry->d_type != DT_UNKNOWN) {
+            continue;
+        }
+        if (fstatat(dirfd(list), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) !=
+            0) {
+            if (errno != ENOENT) {
+                break;
+            }
+        } else if (S_ISREG(st.st_mode)) {
+            fn(entry->d_name, (uint64_t)st.st_size, fn_arg);
+        }
+    }
+    return -errno;
+}
+
 static int disk_list(void *arg,
                      void (*fn)(const char *name, uint64_t size, void *fn_arg),
                      void *fn_arg)
@@ -276,26 +301,14 @@ static int disk_list(void *arg,
     const struct directory *dir = arg;
     int fd = openat(dir->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
-    struct dirent *entry;
+    int err = list != NULL ? list_files(list, fn, fn_arg) : -errno;
 
-    if (list == NULL) {
-        int err = -errno;
-
-        if (fd >= 0) {
-            (void)close(fd);
-        }
-        return err;
+    if (list != NULL) {
+        (void)closedir(list);
+    } else if (fd >= 0) {
+        (void)close(fd);
     }
-    while ((entry = readdir(list)) != NULL) {
-        struct stat st;
-
-        if (fstatat(dir->fd, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-            S_ISREG(st.st_mode)) {
-            fn(entry->d_name, (uint64_t)st.st_size, fn_arg);
-        }
-    }
-    (void)closedir(list);
-    return 0;
+    return err;
 }
 
 /* The kernel grants a write lease only to a file's sole user.  Should someone

@@ -213,8 +213,11 @@ ht_err hts_snap_head(const struct hts_disk *disk,
     disk->ops->close(disk->arg, fd);
     if (err == HT_OK) {
         (void)snprintf(wanted.name, sizeof(wanted.name), "%s", name);
-        (void)disk->ops->list(disk->arg, see_size, &wanted);
+        err = hts_disk_err(disk->ops->list(disk->arg, see_size, &wanted));
         ret_info->size = wanted.bytes;
+        if (err != HT_OK) {
+            hts_snap_info_fini(ret_info);
+        }
     }
     return err;
 }

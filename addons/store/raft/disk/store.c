@@ -630,7 +630,7 @@ void hts_store_run_log(struct hts_store *store,
     bool waiting = false;
     bool full = false;
     bool dirty = false;
-    ht_err err = HT_OK;
+    ht_err err = store->log_error;
 
     while (err == HT_OK && (job = next_job(jobs, waiting)) != NULL) {
         dirty |= appends(job);
@@ -653,6 +653,7 @@ void hts_store_run_log(struct hts_store *store,
     }
     finish_all(&written, done, err);
     if (err != HT_OK) {
+        store->log_error = err;
         finish_all(jobs, done, err);
     }
     atomic_store(&store->full, full);

@@ -93,6 +93,7 @@ struct hts_store {
     struct hts_trash trash; /* belongs to the files' queue */
     _Atomic uint64_t fsyncs;
     _Atomic bool full; /* the log waits for disk space */
+    ht_err log_error;  /* of the first job that failed in the log's queue */
 };
 
 /* What a member starts with.  hts_boot_fini() frees what was not taken over. */
@@ -162,7 +163,8 @@ void hts_store_free(struct hts_store *store);
 /* Runs the jobs of the log's queue, and moves each to done.  If the disk is
  * full, the jobs that need space stay in the queue, together with the jobs that
  * must not overtake them, and the caller must try again later.  After a job has
- * failed, all later jobs fail too. */
+ * failed, all later jobs fail too, until the directory is opened again.  They
+ * would leave a gap in the log, or an entry of a term that was not stored. */
 void hts_store_run_log(struct hts_store *store,
                        struct hts_jobs *jobs,
                        struct hts_jobs *done);
