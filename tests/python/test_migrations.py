@@ -421,6 +421,34 @@ item: Item = Item(1)
         await self.do(1, "self.b = {1, 2}")
         self.assertNotIn("warning", await self.upgrade(True, "", "a: list[int]\nb: set[int]\nc: int = 0"))
 
+    async def test_a_set_beside_a_new_migration_is_refused_only_for_duplicates(self):
+        lists = "a: list[int]\nb: list[str]\nc: list[float]\nitems: list[Item]\n"
+        sets = lists.replace("list", "set", 3) + FROM_CENTS
+        await self.begin(lists + "cents: int = 0", "--entities-alone", before=item("d: list[int]"))
+        fill = "self.a, self.b, self.c, self.items = "
+        await self.do(1, fill + "[300, 1, 300], ['', 'x', ''], [0.5, 2.0, 0.5], [Item([0, 0])]")
+        self.write(sets, before=item("d: set[int]"), version=2)
+        refusals = (f"order/1 stores {name} as a list with duplicates" for name in ("a", "b", "c", "items.d"))
+        await self.expect("upgrade shop --check", False, *refusals)
+        await self.do(1, fill + "[300, 2, 428], ['x', '', 'xx'], [0.5, 2.0], [Item([1]), Item([1])]")
+        await self.upgrade(True, "the list a has become a set", sets, before=item("d: set[int]"), version=2)
+        await self.do(1, "assert (self.a, self.b, self.c) == ({2, 300, 428}, {'', 'x', 'xx'}, {0.5, 2.0})")
+
+    async def test_a_migration_that_takes_a_list_may_drop_its_duplicates(self):
+        await self.begin("a: list[int]\nb: list[int]\nitem: Item", "--entities-alone", before=item("d: list[int]"))
+        await self.do(1, "self.a, self.b, self.item = [1, 1], [2, 1], Item([3, 3])")
+        body = "a: set[int]\nb: list[int]\nitem: Item\n@hardtack.migration(to=2)\n"
+        body += "def f(self, a: set[int], item: Item): self.a = a | item.d"
+        await self.upgrade(True, "the list a has become a set", body, before=item("d: set[int]"), version=2)
+        await self.shows(1, "a", "{1, 3}")
+        # The migration is not new in the next release.
+        await self.upgrade(False, "order/1 stores b as a list", body.replace("list", "set"), before=item("d: set[int]"), version=3)
+
+    async def test_strict_refuses_a_set_beside_a_migration(self):
+        await self.begin("a: list[int]\ncents: int = 0", "--entities-alone", "--entities-changes", "strict")
+        await self.do(1, "self.a = [2, 1]")
+        await self.upgrade(False, "the list a has become a set", "a: set[int]\n" + FROM_CENTS, version=2)
+
     async def test_a_field_that_loses_none_is_refused_if_one_is_stored(self):
         body, before = "a: int | None = None\nb: int | None = 5\nitem: Item | None = None", item("count: int")
         await self.begin("n: int = 0", "--entities-alone", before=before)

@@ -83,6 +83,25 @@ static void check_enum(const struct search *s,
     }
 }
 
+/* A release with a new migration changes the stored data on purpose, so it may
+ * give up the order of a list.  It may drop items only if the migration takes
+ * that list. */
+static void check_set(const struct search *s,
+                      const struct hte_views *v,
+                      const Field *was,
+                      ht_bytes packed)
+{
+    if (v->next.form->migrates_to <= v->now.form->version) {
+        report(s, "add a migration that takes its old type",
+               "stores %s%s as a list, whose order and duplicates a set loses",
+               v->path, was->name);
+    } else if (!hte_views_take(v, was) && hte_has_duplicates(was, packed)) {
+        report(s, "let the migration take that field",
+               "stores %s%s as a list with duplicates, which a set loses",
+               v->path, was->name);
+    }
+}
+
 /* Checks what one field of `was` means together with the rest of the message.
  * In proto3, an absent enum stands for its value 0. */
 static void check_context(const struct search *s,
@@ -97,9 +116,7 @@ static void check_context(const struct search *s,
         check_number(s, v, was, 0);
     }
     if (hte_newly_is_set(v, was) && has_field(packed, was->number)) {
-        report(s, "add a migration that takes its old type",
-               "stores %s%s as a list, whose order and duplicates a set loses",
-               v->path, was->name);
+        check_set(s, v, was, packed);
     }
     if (hte_newly_lacks_none(v, was) && !has_field(packed, was->number) &&
         ((marker = hte_marker_of(v->was.message, was)) == NULL ||

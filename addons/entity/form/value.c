@@ -2,6 +2,7 @@
 /* value.c - judges a changed type of one field, and a changed enum. */
 #include "addons/entity/form/value.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/text/utf8.h"
@@ -45,13 +46,17 @@ static const struct kind *kind_of(const Field *field)
     return type > 0 && type <= TYPE(MESSAGE) ? &kinds[type] : &unknown;
 }
 
-bool hte_may_have_written(const Field *field, uint32_t wire)
+static uint32_t wire_of(const Field *field)
 {
     static const uint32_t wires[] = {
         [FIXED32] = 5, [FLOAT] = 5, [FIXED64] = 1, [DOUBLE] = 1, [SIZED] = 2};
 
-    return wire == wires[kind_of(field)->family] ||
-           (field->repeated && wire == HTI_PB_LEN);
+    return wires[kind_of(field)->family];
+}
+
+bool hte_may_have_written(const Field *field, uint32_t wire)
+{
+    return wire == wire_of(field) || (field->repeated && wire == HTI_PB_LEN);
 }
 
 /* Returns what a Python program keeps in a scalar field, such as "Decimal". */
@@ -103,6 +108,59 @@ enum hte_verdict hte_judge_types(const Field *was, const Field *next)
         return kind_of(was)->family == SIZED ? HTE_WARNED : HTE_MISREAD;
     }
     return verdict;
+}
+
+/* ---- lists --------------------------------------------------------------- */
+
+/* Appends an ht_bytes for each item.  Numbers may be packed into one field. */
+static void
+add_items(struct hti_bytes *items, const struct hte_field *field, uint32_t wire)
+{
+    struct hti_pb_in in = hti_pb_open(field->value);
+
+    if (field->wire == wire) {
+        hti_bytes_put(items, &field->whole, sizeof(ht_bytes));
+        return;
+    }
+    for (const uint8_t *at = in.p;
+         hti_pb_skip(&in, HTI_PB_KEY(field->number, wire), 0); at = in.p) {
+        const ht_bytes item = {at, (size_t)(in.p - at)};
+
+        hti_bytes_put(items, &item, sizeof(item));
+    }
+}
+
+static int compare_items(const void *one, const void *other)
+{
+    const ht_bytes *a = one, *b = other;
+
+    if (a->len != b->len) {
+        return a->len < b->len ? -1 : 1;
+    }
+    return memcmp(a->data, b->data, a->len);
+}
+
+bool hte_has_duplicates(const Field *list, ht_bytes packed)
+{
+    const size_t size = sizeof(ht_bytes);
+    struct hti_bytes items = {0};
+    struct hte_field field;
+    bool found;
+
+    while (hte_field_next(&packed, &field)) {
+        if (field.number == list->number) {
+            add_items(&items, &field, wire_of(list));
+        }
+    }
+    found = items.failed;
+    if (!found && items.len > 0) {
+        qsort(items.data, items.len / size, size, compare_items);
+    }
+    for (size_t at = size; !found && at < items.len; at += size) {
+        found = compare_items(items.data + at - size, items.data + at) == 0;
+    }
+    hti_bytes_fini(&items);
+    return found;
 }
 
 /* ---- enums --------------------------------------------------------------- */

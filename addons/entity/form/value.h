@@ -22,6 +22,10 @@ bool hte_may_have_written(const Field *field, uint32_t wire);
 /* Writes the field's type as a finding names it, and returns text. */
 const char *hte_type_text(const Field *field, char text[HTE_TYPE_BYTES]);
 
+/* Returns whether two items of a list in the packed message are stored as the
+ * same bytes.  Without memory to find out, it returns true. */
+bool hte_has_duplicates(const Field *list, ht_bytes packed);
+
 /* One field's enum in each form of a struct hte_change.  Each may be NULL. */
 struct hte_enums {
     const Enum *was, *now, *next;

@@ -36,6 +36,11 @@ static struct hte_view inner_view(const struct hte_view *view,
     return inner;
 }
 
+bool hte_views_take(const struct hte_views *v, const Field *was)
+{
+    return v->is_taken || hte_field_in(v->next.taken, was->number) != NULL;
+}
+
 bool hte_views_descend(const struct hte_views *v,
                        const Field *was,
                        struct hte_views *in)
@@ -44,6 +49,7 @@ bool hte_views_descend(const struct hte_views *v,
         return false;
     }
     in->gone = NULL;
+    in->is_taken = hte_views_take(v, was);
     in->was = inner_view(&v->was, was);
     in->now = inner_view(&v->now, hte_view_field(&v->now, was->number));
     in->next = inner_view(&v->next, hte_view_field(&v->next, was->number));

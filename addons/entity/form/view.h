@@ -27,6 +27,7 @@ struct hte_views {
     struct hte_view was, now, next;
     /* The fields that a migration has cut out of the state, or NULL. */
     const Message *gone;
+    bool is_taken; /* the message is inside a field that the migration takes */
     unsigned depth;
     char path[HTE_PATH_BYTES]; /* "", or a path that ends with a dot */
 };
@@ -35,6 +36,8 @@ struct hte_views {
  * prefers a field that the migration takes. */
 const Field *hte_field_in(const Message *message, uint32_t number);
 const Field *hte_view_field(const struct hte_view *view, uint32_t number);
+/* Returns whether the new code's migration gets this field of `was`. */
+bool hte_views_take(const struct hte_views *v, const Field *was);
 /* Returns false unless the field is a message before and after the change. */
 bool hte_views_descend(const struct hte_views *v,
                        const Field *was,
