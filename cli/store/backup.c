@@ -202,6 +202,12 @@ static int from_directory(const struct backup *backup)
                    json_pack("{s:I, s:I}", "term", (json_int_t)log.term,
                              "index", (json_int_t)log.index));
     }
+    if (code == EXIT_OK && log.damage[0] != '\0') {
+        code = cli_fail("backup: %s: %s; the backup has only the writes up to "
+                        "revision %" PRIu64 ", and later ones may be missing "
+                        "although they were answered",
+                        backup->directory, log.damage, log.kv->revision);
+    }
     hts_kv_free(log.kv);
     return code;
 }
@@ -234,7 +240,9 @@ static const ht_setting options[] = {
      .value = "DIRECTORY",
      .help =
          "Ask no node, but read the snapshot and the whole log of a stopped "
-         "member.  This is for a store that has lost its majority."},
+         "member.  This is for a store that has lost its majority.  If the "
+         "log is damaged, the file gets its unbroken beginning, and the exit "
+         "status is 1."},
     KV_STORE_OPTION,
     {.name = NULL}};
 

@@ -6,9 +6,6 @@
 #include "addons/store/raft/tools.h"
 #include "cli/shell/cli.h"
 
-/* The log is only read, so the size of a new file does not matter. */
-#define FILE_BYTES (16u << 20)
-
 static ht_err take_block(void *kv, ht_bytes data)
 {
     return hts_kv_restore_data(kv, data);
@@ -71,18 +68,21 @@ int replay_directory(const char *directory, struct replayed *ret)
 {
     struct hts_disk disk = {0};
     struct hts_boot boot = {0};
-    struct hts_store *store = NULL;
     ht_err err;
     int code;
 
-    ret->kv = hts_kv_new();
+    *ret = (struct replayed){.kv = hts_kv_new()};
     err = ret->kv != NULL ? hts_disk_open(directory, false, true, &disk)
                           : HT_ENOMEM;
     if (err == HT_OK) {
-        err = hts_store_open(&disk, FILE_BYTES, true, &boot, &store);
+        err = hts_store_rescue(&disk, &boot, ret->damage);
     }
     if (err == HT_OK) {
         err = replay(&disk, &boot, ret);
+    }
+    if (err == HT_ENOENT && ret->damage[0] != '\0') {
+        err =
+            hts_disk_fail(HT_ECORRUPT, "%s; nothing can be saved", ret->damage);
     }
     if (err == HT_OK && boot.meta.loss.term != 0) {
         cli_error("backup: %s: " HTI_LOSS_TEXT
@@ -92,7 +92,6 @@ int replay_directory(const char *directory, struct replayed *ret)
     code = err == HT_OK ? EXIT_OK
                         : cli_fail("backup: %s: %s", directory, explain(err));
     hts_boot_fini(&boot);
-    hts_store_free(store);
     hts_disk_close(&disk);
     return code;
 }

@@ -10,10 +10,14 @@
 #define CLI_STORE_REPLAY_H
 
 #include "addons/store/kv/state/state.h"
+#include "addons/store/raft/disk/store.h"
 
 struct replayed {
     struct hts_kv *kv;    /* the caller frees it, also after a failure */
-    uint64_t term, index; /* of the log's last entry */
+    uint64_t term, index; /* of the last entry that was applied */
+    /* This says why the rest of the log cannot be used.  It is empty if the log
+     * is whole. */
+    char damage[HTI_DAMAGE_BYTES];
 };
 
 /* Leaves the member's data unchanged.  Prints errors, and returns an exit code.

@@ -101,6 +101,54 @@ def a_failed_backup_leaves_nothing(scene):
 
 
 @scenario
+def backup_rescues_a_damaged_log(scene):
+    whole, backups = Path(scene.path("whole")), folder(scene)
+    config = scene.write("only.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n[kv]\ndirectory = {whole}\nsegment_bytes = 64KiB\n")
+    node = scene.node("only", "--kv-bootstrap", config=config)
+    node.run("kv", "put", "a", "in the snapshot")
+    node.run("raft", "snapshot")
+    node.run("kv", "put", "b", "in the first term")
+    node.stop()
+    old_meta = (whole / "meta").read_bytes()
+    node.start(config=config)
+    for key in "cde":  # Each of these writes goes into another file.
+        node.run("kv", "put", key, key * 40000)
+    node.run("kv", "put", "f", "the last record")
+    node.stop()
+    (whole / "lock").unlink()
+    _, middle, newest = sorted(path.name for path in whole.glob("log-0*"))
+    last_record = (whole / newest).read_bytes().index(b"the last record")
+
+    for name, damage, cause, keys in (
+        ("missing", lambda copy: (copy / newest).unlink(), "the file is missing", "abcd"),
+        ("cut", lambda copy: os.truncate(copy / newest, last_record), "cut short", "abcde"),
+        ("empty", lambda copy: os.truncate(copy / newest, 0), "the head of the file", "abcd"),
+        ("gap", lambda copy: (copy / middle).unlink(), "the file before this one", "abc"),
+        ("term", lambda copy: (copy / "meta").write_bytes(old_meta), "an entry's term", "ab"),
+        ("no-log", lambda copy: [path.unlink() for path in copy.glob("log-*")], "the file is missing", "a"),
+    ):
+        copy = Path(shutil.copytree(whole, scene.path(name)))
+        damage(copy)
+        before = {path: path.read_bytes() for path in copy.iterdir()}
+        result = scene.run("backup", "--directory", copy, backups / name, code=1)
+        contains(result.out, f"is written: {len(keys)} keys")
+        contains(result.err, cause)
+        contains(result.err, "later ones may be missing")
+        contains(scene.run("backup", "--directory", copy, backups / name, code=1).err, "exists")
+        contains(scene.run("raft", "verify", copy, code=1).err, cause)
+        equal({path: path.read_bytes() for path in copy.iterdir()} == before, True)
+        node = restored(scene, backups / name)
+        equal("".join(key for key in "abcdef" if node.run("kv", "get", key, code=None).ok), keys)
+        node.stop()
+
+    contains(scene.run("backup", "--directory", whole, backups / "whole").out, "6 keys")
+    for path in [*whole.glob("log-*"), *whole.glob("snap-*")]:
+        path.unlink()
+    contains(scene.run("backup", "--directory", whole, backups / "nothing", code=1).err, "nothing can be saved")
+    equal((backups / "nothing").exists(), False)
+
+
+@scenario
 def backup_on_postgres_alone(scene):
     node = scene.node("alone", config=scene.write("alone.conf", alone_config(scene, Postgres(scene).conninfo, types="")))
     node.run("kv", "put", "large", "-", stdin=LARGE.encode())

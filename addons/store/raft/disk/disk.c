@@ -384,15 +384,17 @@ static int make_directories(const char *path)
 }
 
 /* Use flock(): the lock ends with its process, and it also separates two
- * members of one process. */
-static int lock_directory(struct directory *dir)
+ * members of one process.  A reader does not create the file, because no member
+ * runs in a directory without it. */
+static int lock_directory(struct directory *dir, bool writes)
 {
-    dir->lock = hti_fd_mark(
-        openat(dir->fd, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+    int flags = writes ? O_RDWR | O_CREAT : O_RDONLY;
+
+    dir->lock = hti_fd_mark(openat(dir->fd, "lock", flags | O_CLOEXEC, 0600));
     if (dir->lock < 0) {
-        return -errno;
+        return !writes && errno == ENOENT ? 0 : -errno;
     }
-    if (flock(dir->lock, LOCK_EX | LOCK_NB) != 0) {
+    if (flock(dir->lock, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
         return errno == EWOULDBLOCK ? -EEXIST : -errno;
     }
     return 0;
@@ -415,7 +417,7 @@ ht_err hts_disk_open(const char *directory,
         dir->fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         err = dir->fd >= 0 ? 0 : -errno;
         if (err == 0 && lock) {
-            err = lock_directory(dir);
+            err = lock_directory(dir, create);
         }
         if (err == 0) {
             *ret_disk = (struct hts_disk){.ops = &disk_ops, .arg = dir};

@@ -76,7 +76,8 @@ hts_disk_other_version(const char *what, uint64_t found, unsigned newest);
 const char *hts_disk_error_message(ht_err err);
 
 /* Opens a directory.  create: create it and its parents if necessary.  lock:
- * fails with HT_EEXIST if another member, in any process, has locked it. */
+ * fails with HT_EEXIST if another member, in any process, has locked it.
+ * Without create, the lock is only for reading, and no file is changed. */
 HT_MUSTUSE ht_err hts_disk_open(const char *directory,
                                 bool create,
                                 bool lock,

@@ -49,8 +49,9 @@ struct hts_log_found {
  * than this release reads. */
 HT_MUSTUSE ht_err hts_log_check_versions(const struct hts_disk *disk);
 /* Reads the log, repairs its tail unless read_only, and prepares it for
- * appending.  cache is reset; it may be NULL, to check only.  HT_ECORRUPT.  A
- * disk without a log has an empty one. */
+ * appending.  cache is reset; it may be NULL, to check only.  After
+ * HT_ECORRUPT, it has the entries before the damage.  A disk without a log has
+ * an empty one. */
 HT_MUSTUSE ht_err hts_log_open(const struct hts_disk *disk,
                                uint32_t file_bytes,
                                bool read_only,

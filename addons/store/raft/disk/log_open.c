@@ -327,14 +327,12 @@ static ht_err scan_all(struct reading *reading)
     struct hts_log *log = reading->log;
     size_t count = reading->numbers_count;
     ht_err err = hts_meta_read_newest(&log->disk, &reading->newest);
+    bool lacks_newest =
+        reading->newest.number > (count > 0 ? reading->numbers[count - 1] : 0);
 
-    if (reading->newest.number >
-        (count > 0 ? reading->numbers[count - 1] : 0)) {
-        return corrupt(reading->newest.number, 0, "the file is missing");
-    }
     for (size_t i = 0; err == HT_OK && i < count; i++) {
         uint64_t number = reading->numbers[i];
-        bool last = i + 1 == count;
+        bool last = i + 1 == count && !lacks_newest;
         uint8_t *buf = NULL;
         size_t len = 0;
         int fd = -1;
@@ -354,7 +352,9 @@ static ht_err scan_all(struct reading *reading)
             log->disk.ops->close(log->disk.arg, fd);
         }
     }
-    return err;
+    return err == HT_OK && lacks_newest
+               ? corrupt(reading->newest.number, 0, "the file is missing")
+               : err;
 }
 
 ht_err hts_log_open(const struct hts_disk *disk,

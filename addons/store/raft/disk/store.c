@@ -70,8 +70,9 @@ ht_err hts_store_conf(const struct hts_cache *cache,
     return len > 0 ? hts_conf_decode(data, len, ret_conf) : HT_ENOENT;
 }
 
-/* Checks what libraft assumes about its own disk. */
-static ht_err check_boot(const struct hts_boot *boot)
+/* Checks what libraft assumes about its own disk.  It drops a wrong entry and
+ * all later ones from the cache, so that a rescue can use the rest. */
+static ht_err check_boot(struct hts_boot *boot)
 {
     uint64_t term = 0;
     const char *wrong = NULL;
@@ -92,12 +93,16 @@ static ht_err check_boot(const struct hts_boot *boot)
                 : entry->len < 8) {
             wrong = "an entry cannot be read";
         }
+        if (wrong != NULL) {
+            hts_cache_cut(&boot->cache, index);
+        }
     }
     if (boot->cache.first > boot->snap.index + 1) {
         wrong = "entries are missing between snapshot and log";
     } else if (boot->snap.index == 0 && boot->cache.count > 0 &&
                hts_cache_get(&boot->cache, 1)->type != HTI_ENTRY_CHANGE) {
         wrong = "the first entry is no configuration";
+        hts_cache_cut(&boot->cache, 1);
     }
     if (boot->snap.term > boot->meta.term) {
         wrong = "the snapshot is of a later term";
@@ -108,7 +113,7 @@ static ht_err check_boot(const struct hts_boot *boot)
 /* After a crash during the installation of a snapshot, the log may not contain
  * the snapshot's last entry.  Then the snapshot replaces the log. */
 static ht_err
-join_snapshot(struct hts_store *store, struct hts_boot *boot, bool read_only)
+join_snapshot(struct hts_log *log, struct hts_boot *boot, bool read_only)
 {
     struct hts_cache *cache = &boot->cache;
     uint64_t index = boot->snap.index;
@@ -126,8 +131,8 @@ join_snapshot(struct hts_store *store, struct hts_boot *boot, bool read_only)
     if (read_only) {
         return HT_OK;
     }
-    err = hts_log_reset(store->log, index);
-    return err == HT_OK ? hts_log_sync(store->log) : err;
+    err = hts_log_reset(log, index);
+    return err == HT_OK ? hts_log_sync(log) : err;
 }
 
 /* A member that has lost entries accepts no more, but under an older release it
@@ -162,6 +167,18 @@ static ht_err read_snapshot(const struct hts_disk *disk,
     return err;
 }
 
+/* Reads what is needed before the log, and checks the version of each file. */
+static ht_err read_heads(const struct hts_disk *disk, struct hts_boot *boot)
+{
+    ht_err err = hts_meta_read(disk, &boot->meta);
+
+    if (err == HT_OK) {
+        err = read_snapshot(disk, &boot->snap);
+    }
+    hts_cache_reset(&boot->cache, boot->snap.index + 1);
+    return err == HT_OK ? hts_log_check_versions(disk) : err;
+}
+
 ht_err hts_store_open(const struct hts_disk *disk,
                       uint32_t file_bytes,
                       bool read_only,
@@ -179,13 +196,7 @@ ht_err hts_store_open(const struct hts_disk *disk,
     }
     store->disk = *disk;
     store->received = -1;
-    err = hts_meta_read(disk, &boot.meta);
-    if (err == HT_OK) {
-        err = read_snapshot(disk, &boot.snap);
-    }
-    if (err == HT_OK) {
-        err = hts_log_check_versions(disk);
-    }
+    err = read_heads(disk, &boot);
     /* The process before may have died between a rename and the sync of the
      * directory.  Sync it now, so that later writes do not depend on a name
      * that a crash could undo. */
@@ -198,12 +209,11 @@ ht_err hts_store_open(const struct hts_disk *disk,
         err = hts_meta_write(disk, &boot.meta, &fsyncs);
     }
     if (err == HT_OK) {
-        hts_cache_reset(&boot.cache, boot.snap.index + 1);
         err = hts_log_open(disk, file_bytes, read_only, &boot.cache, &found,
                            &store->log);
     }
     if (err == HT_OK) {
-        err = join_snapshot(store, &boot, read_only);
+        err = join_snapshot(store->log, &boot, read_only);
     }
     if (err == HT_OK) {
         err = check_boot(&boot);
@@ -220,6 +230,42 @@ ht_err hts_store_open(const struct hts_disk *disk,
     *ret_boot = boot;
     *ret_store = store;
     return HT_OK;
+}
+
+/* Describes the first damage in `damage`, and returns any other error. */
+static ht_err note_damage(ht_err err, char damage[HTI_DAMAGE_BYTES])
+{
+    if (err == HT_ECORRUPT && damage[0] == '\0') {
+        (void)hti_utf8_copy(damage, HTI_DAMAGE_BYTES,
+                            hts_disk_error_message(err), SIZE_MAX);
+    }
+    return err == HT_ECORRUPT ? HT_OK : err;
+}
+
+ht_err hts_store_rescue(const struct hts_disk *disk,
+                        struct hts_boot *boot,
+                        char damage[HTI_DAMAGE_BYTES])
+{
+    struct hts_log_found found;
+    struct hts_log *log = NULL;
+    ht_err err = read_heads(disk, boot);
+
+    damage[0] = '\0';
+    if (err == HT_OK) {
+        err = note_damage(
+            hts_log_open(disk, 0, true, &boot->cache, &found, &log), damage);
+        hts_log_free(log);
+    }
+    if (err == HT_OK) {
+        err = join_snapshot(NULL, boot, true);
+    }
+    if (err == HT_OK) {
+        err = note_damage(check_boot(boot), damage);
+    }
+    if (has_caught_up(boot)) {
+        boot->meta.loss = (struct hts_loss){0};
+    }
+    return err;
 }
 
 static ht_err check_first_block(const struct hts_disk *disk,

@@ -131,6 +131,15 @@ HT_MUSTUSE ht_err hts_store_open(const struct hts_disk *disk,
                                  struct hts_boot *ret_boot,
                                  struct hts_store **ret_store);
 
+#define HTI_DAMAGE_BYTES 160
+/* Reads the directory for a backup, and changes nothing.  If the log is
+ * damaged, boot gets its unbroken beginning, and `damage` says what is wrong;
+ * otherwise that text is empty.  No member may start from the result.  boot
+ * must be zeroed, and needs hts_boot_fini() after a failure too. */
+HT_MUSTUSE ht_err hts_store_rescue(const struct hts_disk *disk,
+                                   struct hts_boot *boot,
+                                   char damage[HTI_DAMAGE_BYTES]);
+
 struct hts_load {
     struct hts_disk disk;
     uint32_t file_bytes;
