@@ -12,7 +12,7 @@
  * records the loss on its disk, and from then on neither votes, nor stands for
  * election, nor acknowledges anything.  It must join again with a new id.  If
  * an older release has let it catch up all the same, the record lapses
- * (disk/store.c), because the member has then taken part already. */
+ * (disk/open.c), because the member has then taken part already. */
 #include "addons/store/raft/core/internal.h"
 
 bool hts_core_has_lost(const struct hts_core *core)
