@@ -3,6 +3,7 @@
  * "0a" when it gets the message "a", "-0" when it ends. */
 #include <hardtack/wait.h>
 
+#include "base/data/mem.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -453,6 +454,23 @@ TEST(test_a_worker_whose_init_receives_gets_work)
         node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
     cast_each("ab");
     EXPECT(WORK_MS, "+0 0a 0b");
+}
+
+/* One of these allocations is the timer of the pause.  Each fails twice, so the
+ * spare timer is used again. */
+TEST(test_a_restart_survives_each_failed_allocation)
+{
+    CHECK_OK(start((ht_pool_spec){.workers = 1}));
+    EXPECT(0, "+0");
+    for (long n = 0; n < 20; n++) {
+        seen.started = 0;
+        CHECK_OK(ht_stop(node, seen.workers[0].ref, NULL));
+        hti_alloc_fail_after(n / 2 + 1);
+        host_run(&host);
+        hti_alloc_fail_after(0);
+        cast_each("a");
+        EXPECT(2000, "-0 +0 0a");
+    }
 }
 
 /* ---- with threads ------------------------------------------------------- */
