@@ -20,6 +20,7 @@
 #include "node/net/dialer.h"
 #include "node/net/epmd.h"
 #include "node/net/listener.h"
+#include "node/os/openssl_exit.h"
 #include "node/platform.h"
 #include "node/run.h"
 #include "node/start.h"
@@ -683,11 +684,29 @@ ht_err hti_node_start_simulated(const ht_config *config,
     return HT_OK;
 }
 
+/* An exit handler may run after OpenSSL's.  Then the node's memory and links
+ * are left to the end of the process, but its actors can still end. */
+static bool end_after_openssl(struct hti_server *server)
+{
+    bool has_ended;
+
+    if (!hti_openssl_has_stopped_threads() || server->process != getpid() ||
+        hti_server_is_simulated(server) || ht_current() != NULL ||
+        hti_loop_is_running(server->node) ||
+        pthread_mutex_trylock(&server->poll_lock) != 0) {
+        return false;
+    }
+    has_ended = hti_rt_end_at_exit(server->node);
+    pthread_mutex_unlock(&server->poll_lock);
+    return has_ended;
+}
+
 void ht_node_free(ht_node *node)
 {
     struct hti_server *server = node != NULL ? hti_server_of(node) : NULL;
 
-    if (server == NULL || hti_server_is_foreign(server)) {
+    if (server == NULL || end_after_openssl(server) ||
+        hti_server_is_foreign(server)) {
         return;
     }
     /* A callback or a signal handler that calls exit() gets here through an

@@ -392,9 +392,7 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
     };
 }
 
-/* The node is single-threaded, or ends.  This thread may be inside of a turn of
- * another node. */
-static struct hti_turn turn_alone(struct hti_sched *s, unsigned budget)
+struct hti_turn hti_sched_turn_alone(struct hti_sched *s, unsigned budget)
 {
     struct hti_thread outer = hti_thread;
     struct hti_turn done;
@@ -418,7 +416,7 @@ struct hti_turn hti_sched_turn(ht_node *node, unsigned sched, unsigned budget)
 
     assert(sched < node->scheds_count);
     if (worker == NULL) {
-        return turn_alone(s, budget);
+        return hti_sched_turn_alone(s, budget);
     }
     hti_thread.in_turn = true;
     hti_thread.worker = worker;

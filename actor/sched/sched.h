@@ -94,6 +94,9 @@ void hti_scheds_free(ht_node *node);
 /* Releases the timers and call records that other threads have pushed to
  * sched->back.  Only the scheduler's thread may call it. */
 void hti_sched_take_back(struct hti_sched *sched);
+/* Runs a turn of a node that is single-threaded, or that ends and has no
+ * running thread.  This thread may be inside of a turn of another node. */
+struct hti_turn hti_sched_turn_alone(struct hti_sched *s, unsigned budget);
 
 /* ---- waking an actor (any thread) --------------------------------------- */
 

@@ -27,7 +27,8 @@ void hti_rt_adopt(ht_node *node)
 const char *hti_rt_why_dead(ht_node *node)
 {
     const char *why =
-        is_exiting ? "the process exits, and OpenSSL has cleaned up"
+        is_exiting ? "the process exits, and OpenSSL has cleaned up; register "
+                     "the exit handler that ends the node after ht_node_start()"
                    : "the node's threads did not survive fork(); start the "
                      "node after the program has forked or become a daemon";
 

@@ -6,7 +6,6 @@
 #include <openssl/crypto.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,7 +13,7 @@
 #define WAIT_MS_MAX 1000
 
 static _Atomic unsigned users;
-static _Atomic bool is_closed;
+static _Atomic bool is_closed, has_stopped_all;
 static _Thread_local bool has_entered;
 
 void hti_openssl_leave(void)
@@ -41,7 +40,11 @@ static void on_cleanup(void)
 {
     hti_openssl_leave(); /* A callback may have called exit(). */
     atomic_store(&is_closed, true);
-    for (int ms = 0; ms < WAIT_MS_MAX && atomic_load(&users) != 0; ms++) {
+    for (int ms = 0; ms < WAIT_MS_MAX; ms++) {
+        if (atomic_load(&users) == 0) {
+            atomic_store(&has_stopped_all, true);
+            return;
+        }
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
     }
 }
@@ -71,4 +74,9 @@ void hti_openssl_watch_exit(void)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
     pthread_once(&once, watch);
+}
+
+bool hti_openssl_has_stopped_threads(void)
+{
+    return atomic_load(&has_stopped_all);
 }

@@ -11,6 +11,8 @@
 #ifndef HTI_NODE_OS_OPENSSL_EXIT_H
 #define HTI_NODE_OS_OPENSSL_EXIT_H
 
+#include <stdbool.h>
+
 /* Lets OpenSSL's cleanup call the handler first.  It does nothing with OpenSSL
  * 4, which has no such hook, and does not clean up by itself. */
 void hti_openssl_before_cleanup(void (*handler)(void));
@@ -24,5 +26,9 @@ void hti_openssl_watch_exit(void);
  * and costs only a load if the thread has entered already. */
 void hti_openssl_enter(void);
 void hti_openssl_leave(void);
+
+/* Returns whether the cleanup has begun, and all threads have left in time. Any
+ * thread may call it. */
+bool hti_openssl_has_stopped_threads(void);
 
 #endif /* HTI_NODE_OS_OPENSSL_EXIT_H */

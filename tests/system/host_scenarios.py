@@ -53,6 +53,21 @@ def exit_while_busy(scene, order):
 
 
 @scenario
+def an_exit_handler_after_openssls_runs_terminate(scene):
+    program = build(scene, HOSTS / "late_handler.c", "-lssl", "-lcrypto")
+    for node in "threads", "single", "remote-child":
+        done = run(scene, program, node)
+        # The remote child cannot answer, so the stop gives up its order.
+        equal("".join(sorted(done.stdout, reverse=True)) if node == "remote-child" else done.stdout, "cba")
+        equal(done.stderr.count("HT-NODE-DEAD"), 0)
+    equal(run(scene, program, "fork").stdout, "cba")  # The child ends no actor of its parent.
+    done = run(scene, program, "watch")
+    if "libcrypto.so.3" in run(scene, "ldd", program).stdout:
+        contains(done.stderr, "register the exit handler that ends the node after ht_node_start()")
+    equal(run(scene, program, "watch", "in-order").stdout, "cba")
+
+
+@scenario
 def exit_in_a_callback(scene):
     contains(run(scene, host(scene), "exit-in-a-callback").stderr, "a callback cannot free a node")
 

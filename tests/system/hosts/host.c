@@ -11,10 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define MUST(condition)                                                        \
-    ((condition)                                                               \
-         ? (void)0                                                             \
-         : (fprintf(stderr, "line %d: %s\n", __LINE__, #condition), _exit(1)))
+#include "must.h"
 
 static ht_config config = {.name = "host",
                            .port = HT_PORT_ANY,

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* at_exit.c - ends the actors of a node after OpenSSL's cleanup has stopped its
+ * threads.  The exiting thread runs the schedulers without their loops.  So
+ * local messages and timers work, and no link is touched. */
+#include <time.h>
+
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/sched/sched.h"
+
+#define TURN_BUDGET 1024
+/* An actor may wait for another node, which can no longer answer. */
+#define STALL_MS_MAX 5000
+
+/* A watch belongs to a loop.  And its actor may have a TLS connection, as those
+ * of the gateway and of PostgreSQL do, which can no longer be closed. */
+static bool watches_descriptors(ht_node *node)
+{
+    const ht_actor *a;
+
+    for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
+        if (a->watches != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether there may be more work. */
+static bool turn_all(ht_node *node)
+{
+    bool more = false;
+
+    for (unsigned i = 0; i < node->scheds_count; i++) {
+        struct hti_turn turn =
+            hti_sched_turn_alone(&node->scheds[i], TURN_BUDGET);
+
+        more |= turn.more || turn.ran;
+    }
+    return more;
+}
+
+/* Stops the actors, and runs them for as long as they become fewer. */
+static void stop_and_run(ht_node *node)
+{
+    uint64_t fewest = UINT64_MAX, until_ms = UINT64_MAX;
+
+    hti_rt_stop(node);
+    while (fewest > 0 && ht_now_ms(node) < until_ms) {
+        if (!turn_all(node)) {
+            (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+        }
+        if (hti_actors_count(node) < fewest) {
+            fewest = hti_actors_count(node);
+            until_ms = ht_now_ms(node) + STALL_MS_MAX;
+        }
+    }
+}
+
+bool hti_rt_end_at_exit(ht_node *node)
+{
+    if (watches_descriptors(node)) {
+        return false;
+    }
+    hti_rt_adopt(node);
+    stop_and_run(node);
+    stop_and_run(node); /* The second stop keeps no order. */
+    hti_rt_begin_epoch(HTI_EPOCH_EXIT);
+    return hti_rt_is_quiet(node);
+}
