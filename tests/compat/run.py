@@ -26,6 +26,7 @@ import headers
 import losses
 import mixed
 import orders
+import ordinary
 import planted
 import protos
 import python_package
@@ -60,6 +61,7 @@ PARTS = (Part("entities", data.check_entities, lambda release: release.has_entit
              ("states", python_package.check_states), ("javascript", clients.check_javascript),
              ("cpp", cpp.check), ("grpc", clients.check_grpc))),
          *(Part(name, check, lambda release: release.is_0_4_or_later) for name, check in (
+             ("tree", ordinary.check_wide_tree), ("calls", ordinary.check_large_calls), ("frames", ordinary.check_frames),
              ("members", stores.check_members), ("postgres", stores.check_postgres), ("backups", stores.check_backups),
              ("forms", orders.check_forms), ("exports", orders.check_exports), ("copies", orders.check_copies),
              ("kinds", actors.check_kinds), ("carried", actors.check_carried))),
