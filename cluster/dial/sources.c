@@ -260,20 +260,6 @@ static uint64_t pause_ms(struct hti_cluster *c,
     return ms < again_ms ? ms : again_ms;
 }
 
-void hti_cluster_list_is_late(struct hti_cluster *c, uint64_t dial_id)
-{
-    struct hti_dial *dial;
-
-    pthread_mutex_lock(&c->lock);
-    dial = hti_dial_by_id(c, dial_id);
-    if (dial != NULL) {
-        dial->is_late = true;
-    }
-    hti_cluster_unlock(c);
-    hti_cluster_dial_failed(c, dial_id, HT_ETIMEDOUT,
-                            "looking up the addresses took too long");
-}
-
 void hti_cluster_listed(struct hti_cluster *c,
                         uint64_t dial_id,
                         const struct hti_listing *listing)
