@@ -1,10 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.h - gathers the facts by which a node decides whether a peer that it
- * cannot reach has failed. */
+ * cannot reach has failed, and whether another node has replaced this one. */
 #ifndef HTI_CLUSTER_HEALTH_HEALTH_H
 #define HTI_CLUSTER_HEALTH_HEALTH_H
 
 #include "cluster/state/state.h"
+
+/* ---- namesake.c: the caller holds link->lock ---------------------------- */
+
+/* Tells the peer that a newer incarnation with its name takes over the link. */
+void hti_namesake_tell(struct hti_link *link);
+/* Notes that the authenticated peer has said that of this node. */
+void hti_namesake_told(struct hti_link *link, const struct hti_hello *peer);
+/* Notes that the link has become ready.  The caller also holds the cluster's
+ * lock. */
+void hti_namesake_accepted(struct hti_link *link);
 
 /* ---- port_check.c: the caller holds the cluster's lock ------------------ */
 

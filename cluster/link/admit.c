@@ -7,7 +7,8 @@
  * connections to one incarnation, the rules in election.h pick the connection
  * to keep.  A newer incarnation of a node replaces an older incarnation at
  * once, and an older incarnation is refused.  Otherwise two running nodes with
- * equal names would keep replacing each other.  namesake.c tells the loser.
+ * equal names would keep replacing each other.  health/namesake.c tells the
+ * loser.
  *
  * Erlang nodes follow other rules (erlang/election.c).  One cannot tell which
  * of their incarnations is newer, so a later connection replaces an earlier
@@ -17,6 +18,7 @@
 
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
+#include "cluster/health/health.h"
 #include "cluster/link/election.h"
 #include "cluster/link/link.h"
 #include "cluster/route/route.h"

@@ -128,16 +128,6 @@ ht_err hti_admission_on_open(void *arg, const struct hti_hello *peer);
  * and nothing from it is delivered.  A second call does nothing. */
 void hti_link_detach(struct hti_link *link, ht_err err, const char *text);
 
-/* ---- namesake.c: the caller holds link->lock ---------------------------- */
-
-/* Tells the peer that a newer incarnation with its name takes over the link. */
-void hti_namesake_tell(struct hti_link *link);
-/* Notes that the authenticated peer has said that of this node. */
-void hti_namesake_told(struct hti_link *link, const struct hti_hello *peer);
-/* Notes that the link has become ready.  The caller also holds the cluster's
- * lock. */
-void hti_namesake_accepted(struct hti_link *link);
-
 /* ---- first_release.c: the caller holds link->lock ----------------------- */
 
 /* Sends a test to a peer that may run the first release, and returns whether it

@@ -73,22 +73,6 @@ static inline _Atomic uint64_t *hti_flow_above(struct hti_link *link)
  * the counter has passed its bound. */
 _Atomic uint64_t *hti_flow_above_erlang(struct hti_link *link);
 
-/* ---- cast_counts.c ------------------------------------------------------ */
-
-void hti_cast_counts_add(void *arg,
-                         uint32_t via,
-                         enum hti_cast_fate fate,
-                         unsigned count);
-/* These two write the counts into an outgoing acknowledgement, and read them
- * from an incoming acknowledgement. */
-void hti_cast_counts_report(struct hti_link *link, Hardtack__Wire__Ack *ack);
-void hti_cast_counts_reported(struct hti_link *link,
-                              const Hardtack__Wire__Ack *ack);
-/* Adds the counts of a link that ends to the totals of the cluster.  The caller
- * holds the cluster's lock. */
-void hti_cast_counts_close(const struct hti_link *link);
-ht_err hti_cast_counts_show_metrics(ht_node *node);
-
 /* ---- inbound.c ---------------------------------------------------------- */
 
 /* Counts and logs a message that was refused. */

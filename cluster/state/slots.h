@@ -52,7 +52,7 @@ struct hti_route {
 };
 
 /* Counts what became of the casts that arrived on a link; see
- * route/cast_counts.c. */
+ * cast_counts.c. */
 struct hti_taken {
     uint64_t casts[HTI_CAST_FATES];
 };

@@ -399,7 +399,7 @@ struct hti_cluster {
     bool stopping;
     bool leaving;     /* dials nobody, and no node may dial it */
     bool minority;    /* as last logged */
-    bool is_replaced; /* by a newer node with our name; see link/namesake.c */
+    bool is_replaced; /* by a newer node of our name; see health/namesake.c */
     uint64_t replaced_ms; /* when a member has last said so */
     /* When this process was last paused, for example by SIGSTOP or a
      * suspend. */
@@ -468,6 +468,22 @@ static inline ht_err hti_route_push_inside(const struct hti_route *route,
     hti_frame_free(frame);
     return err;
 }
+
+/* ---- cast_counts.c ------------------------------------------------------ */
+
+void hti_cast_counts_add(void *arg,
+                         uint32_t via,
+                         enum hti_cast_fate fate,
+                         unsigned count);
+/* These two write the counts into an outgoing acknowledgement, and read them
+ * from an incoming acknowledgement. */
+void hti_cast_counts_report(struct hti_link *link, Hardtack__Wire__Ack *ack);
+void hti_cast_counts_reported(struct hti_link *link,
+                              const Hardtack__Wire__Ack *ack);
+/* Adds the counts of a link that ends to the totals of the cluster.  The caller
+ * holds the cluster's lock. */
+void hti_cast_counts_close(const struct hti_link *link);
+ht_err hti_cast_counts_show_metrics(ht_node *node);
 
 /* ---- links.c ------------------------------------------------------------- */
 

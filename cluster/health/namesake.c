@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* namesake.c - lets a node find out that another running node has its name.
  *
- * Every peer prefers the newer of two incarnations with one name (admit.c).  It
- * cannot do otherwise, because the older one has usually crashed.  If the older
- * one still runs, the peer tells it so: as the last message of the link that it
- * loses, and in each later handshake.  That node then warns, and is not ready
- * until a member of the cluster accepts it again, or until the refusals have
- * ended while it has kept a link to another member. */
-#include "cluster/link/link.h"
+ * Every peer prefers the newer of two incarnations with one name
+ * (link/admit.c).  It cannot do otherwise, because the older one has usually
+ * crashed.  If the older one still runs, the peer tells it so: as the last
+ * message of the link that it loses, and in each later handshake.  That node
+ * then warns, and is not ready until a member of the cluster accepts it again,
+ * or until the refusals have ended while it has kept a link to another member.
+ */
+#include "cluster/health/health.h"
 
 /* A refusal counts for this long, plus the time in which a dial repeats it. */
 #define REFUSAL_MS 60000

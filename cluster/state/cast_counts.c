@@ -12,12 +12,12 @@
  *
  * A message may stay in a mailbox after the link (the state for the connected
  * node) on which it arrived has ended.  So the receiver keeps the counts in the
- * sending node's slot, a table entry that outlives links (state/slots.h).  Each
+ * sending node's slot, a table entry that outlives links (slots.h).  Each
  * message carries the index of the slot and a number that identifies the
  * link. */
 #include <hardtack/metrics.h>
 
-#include "cluster/route/route.h"
+#include "cluster/state/state.h"
 
 /* ---- the receiver ------------------------------------------------------- */
 
