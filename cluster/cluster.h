@@ -403,9 +403,6 @@ struct hti_link;
 
 /* Releases a reference, and frees the link with the last reference. */
 struct hti_link *hti_link_unref(struct hti_link *link);
-/* Notes that this node has sent all its names and groups, so that the link
- * becomes ready once the peer has done so too.  The caller holds link->lock. */
-void hti_link_synced(struct hti_link *link);
 /* Tells the peer how many bytes of its stream have arrived.  If last is true,
  * it also says that the link ends with this connection. */
 void hti_link_acknowledge(struct hti_link *link, bool last);

@@ -15,8 +15,6 @@
 #include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
-/* ---- the transport ------------------------------------------------------ */
-
 /* ---- writing ------------------------------------------------------------ */
 
 static void free_frame(void *frame)
@@ -186,37 +184,6 @@ bool hti_link_sleep(struct hti_link *link)
     return link->is_held || hti_outbox_sleep(link->outbox);
 }
 
-/* ---- what the world is told --------------------------------------------- */
-
-/* Reports the link as ready once both sides have each other's actors and
- * groups.  Call with link->lock held. */
-static void check_ready(struct hti_link *link)
-{
-    struct hti_cluster *c = link->cluster;
-
-    if (!link->attached || link->detached || link->told_ready ||
-        !hti_session_is_ready(link->session)) {
-        return;
-    }
-    link->told_ready = true;
-    pthread_mutex_lock(&c->lock);
-    link->is_ready = true;
-    link->since_ms = ht_now_ms(c->node);
-    hti_dials_ready(c, link);
-    hti_port_check_begin(link);
-    hti_link_reindex(link);
-    hti_namesake_accepted(link);
-    hti_cluster_unlock(c);
-    hti_link_event(link, HT_NODE_READY, HT_OK, "");
-    c->io->tick_at(c->io_arg, link->since_ms);
-}
-
-void hti_link_synced(struct hti_link *link)
-{
-    hti_session_synced(link->session);
-    check_ready(link);
-}
-
 /* ---- session ops -------------------------------------------------------- */
 
 static void on_send(void *arg, const void *frame, size_t len)
@@ -253,7 +220,7 @@ static void on_send(void *arg, const void *frame, size_t len)
 
 static void on_ready(void *arg)
 {
-    check_ready(arg);
+    hti_link_check_ready(arg);
 }
 
 static void on_control(void *arg, const Hardtack__Wire__ControlMessage *m)

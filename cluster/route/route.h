@@ -27,6 +27,15 @@ hti_pair(const struct hti_cluster *c, uint64_t from, uint64_t to)
  * calls it after it has released frames. */
 void hti_router_drained(struct hti_link *link);
 
+/* ---- ready.c: the caller holds link->lock ------------------------------- */
+
+/* Reports the link as ready, once, if both nodes have sent all their names and
+ * groups. */
+void hti_link_check_ready(struct hti_link *link);
+/* Notes that this node has sent all its names and groups, so that the link
+ * becomes ready once the peer has done so too. */
+void hti_link_synced(struct hti_link *link);
+
 /* ---- queued_call.c ------------------------------------------------------ */
 
 /* Marks a frame as the call with this tag, before it is queued. */

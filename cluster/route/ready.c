@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ready.c - reports a link as ready once its two nodes know each other's names
+ * and groups.  A link is this node's state for one connected node. */
+#include "cluster/dial/dial.h"
+#include "cluster/health/health.h"
+#include "cluster/route/route.h"
+
+void hti_link_check_ready(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+
+    if (!link->attached || link->detached || link->told_ready ||
+        !hti_session_is_ready(link->session)) {
+        return;
+    }
+    link->told_ready = true;
+    pthread_mutex_lock(&c->lock);
+    link->is_ready = true;
+    link->since_ms = ht_now_ms(c->node);
+    hti_dials_ready(c, link);
+    hti_port_check_begin(link);
+    hti_link_reindex(link);
+    hti_namesake_accepted(link);
+    hti_cluster_unlock(c);
+    hti_link_event(link, HT_NODE_READY, HT_OK, "");
+    c->io->tick_at(c->io_arg, link->since_ms);
+}
+
+void hti_link_synced(struct hti_link *link)
+{
+    hti_session_synced(link->session);
+    hti_link_check_ready(link);
+}
