@@ -397,14 +397,11 @@ void hti_client_owner(const char *name, char ret_owner[HTI_NAME_BYTES_MAX + 1]);
 
 /* ---- for the modules of cluster/ only ------------------------------------ */
 
-/* The module link/ defines these functions, but lower modules call them too.
- * mk/modules lists them as exceptions to the order. */
+/* The module link/ defines this function, but lower modules call it too.
+ * mk/modules lists it as an exception to the order. */
 struct hti_link;
 
 /* Releases a reference, and frees the link with the last reference. */
 struct hti_link *hti_link_unref(struct hti_link *link);
-/* Tells the peer how many bytes of its stream have arrived.  If last is true,
- * it also says that the link ends with this connection. */
-void hti_link_acknowledge(struct hti_link *link, bool last);
 
 #endif /* HTI_CLUSTER_CLUSTER_H */

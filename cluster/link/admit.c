@@ -740,7 +740,7 @@ void hti_link_detach(struct hti_link *link, ht_err err, const char *text)
     }
     link->detached = true;
     if (link->outlives) {
-        hti_link_acknowledge(link, true);
+        hti_link_push_last_ack(link);
     }
     /* The order matters: first no push succeeds, then no sender finds the link,
      * and then every call that was pushed can be failed, since no further one

@@ -140,7 +140,7 @@ static ht_err write_on(struct hti_link *link, struct hti_link_conn *conn)
     hti_stream_seek(&link->out, offset);
     hti_link_set_rtt(link);
     hti_link_mended(link);
-    hti_link_acknowledge(link, false); /* so that each side hears something */
+    hti_link_acknowledge(link); /* so that each side hears something */
     return HT_OK;
 }
 
@@ -324,7 +324,7 @@ static ht_err take(struct hti_link_conn *conn,
             err = hti_link_take(link, data + known, len - (size_t)known);
             if (!conn->is_proved) {
                 conn->is_proved = true;
-                hti_link_acknowledge(link, false);
+                hti_link_acknowledge(link);
             }
         }
     }

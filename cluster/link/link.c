@@ -202,7 +202,7 @@ static void on_send(void *arg, const void *frame, size_t len)
         link->failed = link->failed == HT_OK ? err : link->failed;
         /* With each ping and each answer to one, so that little is kept. */
         if (link->outlives) {
-            hti_link_acknowledge(link, false);
+            hti_link_acknowledge(link);
         }
         return;
     }
@@ -423,7 +423,7 @@ static ht_err took(struct hti_link *link, size_t len, ht_err err)
     if (link->outlives &&
         received - link->acknowledged + listed * HTI_PID_BYTES >=
             link->ack_bytes) {
-        hti_link_acknowledge(link, false);
+        hti_link_acknowledge(link);
     }
     return err;
 }

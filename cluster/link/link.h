@@ -78,6 +78,9 @@ ht_err hti_resume_judge(struct hti_link *link,
                         struct hti_link **ret_over);
 void hti_resume_keep_ticket(struct hti_node_slot *slot,
                             const struct hti_hello *peer);
+/* These two tell the peer how many bytes of its stream have arrived, and take
+ * in such a message of the peer. */
+void hti_link_acknowledge(struct hti_link *link);
 void hti_link_acknowledged(struct hti_link *link, const Hardtack__Wire__Ack *m);
 /* These two note that the link has lost the connection that it writes on, and
  * that it has a connection again.  The caller holds link->lock. */

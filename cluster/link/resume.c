@@ -192,31 +192,20 @@ static uint64_t wanted_ack_bytes(const struct hti_link *link)
     return wanted < most ? wanted : most;
 }
 
-void hti_link_acknowledge(struct hti_link *link, bool last)
+void hti_link_acknowledge(struct hti_link *link)
 {
-    Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
     Hardtack__Wire__Ack ack = HARDTACK__WIRE__ACK__INIT;
     struct hti_frame *frame;
 
-    ack.has_received = true;
-    ack.received = link->received;
-    ack.has_last = ack.last = last;
-    hti_cast_counts_report(link, &ack);
-    if (!last) {
-        ack.listed = link->listed.received;
-        ack.has_listed = ack.listed != 0;
-        ack.every = wanted_ack_bytes(link);
-        ack.has_every = ack.every != link->asked_ack_bytes;
-    }
-    ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_ACK;
-    ext.ack = &ack;
-    frame = hti_frame_ext(&ext, HTI_PAIR_CONTROL);
-    /* If this fails, the next one says it too.  Only the last one waits for
-     * what is queued: others may be what the peer needs to send its own. */
-    if (frame != NULL && last) {
-        (void)hti_outbox_push(link->outbox, &frame, HTI_ROOM_URGENT);
-    } else if (frame != NULL &&
-               hti_link_write_first(link, frame->bytes, frame->len) == HT_OK) {
+    ack.listed = link->listed.received;
+    ack.has_listed = ack.listed != 0;
+    ack.every = wanted_ack_bytes(link);
+    ack.has_every = ack.every != link->asked_ack_bytes;
+    frame = hti_link_ack_frame(link, &ack);
+    /* The frame passes what is queued, because the peer may need it in order to
+     * send more.  If this fails, the next acknowledgement says the same. */
+    if (frame != NULL &&
+        hti_link_write_first(link, frame->bytes, frame->len) == HT_OK) {
         link->acknowledged = ack.received;
         link->listed.acknowledged = ack.listed;
         link->asked_ack_bytes = ack.every;
@@ -246,7 +235,7 @@ void hti_link_acknowledged(struct hti_link *link, const Hardtack__Wire__Ack *m)
                          link->out.at + link->listed.sent * HTI_PID_BYTES);
         hti_link_forget_done(link);
         if (wanted_ack_bytes(link) != link->asked_ack_bytes) {
-            hti_link_acknowledge(link, false);
+            hti_link_acknowledge(link);
         }
         if (link->is_held && link->writer != NULL) {
             link->is_held = false;

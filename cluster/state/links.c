@@ -27,6 +27,32 @@ struct hti_link *hti_link_to(struct hti_cluster *c, uint64_t node)
     return link;
 }
 
+struct hti_frame *hti_link_ack_frame(struct hti_link *link,
+                                     Hardtack__Wire__Ack *ack)
+{
+    Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
+
+    ack->has_received = true;
+    ack->received = link->received;
+    hti_cast_counts_report(link, ack);
+    ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_ACK;
+    ext.ack = ack;
+    return hti_frame_ext(&ext, HTI_PAIR_CONTROL);
+}
+
+void hti_link_push_last_ack(struct hti_link *link)
+{
+    Hardtack__Wire__Ack ack = HARDTACK__WIRE__ACK__INIT;
+    struct hti_frame *frame;
+
+    ack.has_last = ack.last = true;
+    frame = hti_link_ack_frame(link, &ack);
+    if (frame != NULL) {
+        (void)hti_outbox_push(link->outbox, &frame, HTI_ROOM_URGENT);
+        hti_frame_free(frame);
+    }
+}
+
 /* No connection will report the link's end, so hti_links_expire() ends it. */
 static void push_closed(struct hti_link *link)
 {
@@ -46,7 +72,7 @@ void hti_link_close(struct hti_link *link, ht_err why)
     bool broken;
 
     if (link->outlives) {
-        hti_link_acknowledge(link, true);
+        hti_link_push_last_ack(link);
     }
     atomic_store(&link->is_closing, true);
     pthread_mutex_lock(&link->gate);

@@ -491,6 +491,13 @@ struct hti_link *hti_link_ref(struct hti_link *link);
 /* Returns a new reference to the link to that node, or NULL if there is no
  * link.  Takes the cluster's lock. */
 struct hti_link *hti_link_to(struct hti_cluster *c, uint64_t node);
+/* Adds the counts of the received bytes and casts to an acknowledgement, and
+ * returns its frame, or NULL if there is no memory. */
+struct hti_frame *hti_link_ack_frame(struct hti_link *link,
+                                     Hardtack__Wire__Ack *ack);
+/* Queues the acknowledgement which says that the link ends with this
+ * connection.  Unlike the others, it waits in the outbox. */
+void hti_link_push_last_ack(struct hti_link *link);
 /* Asks the transport to close all connections of the link.  Any thread may call
  * this, and may hold any lock except link->gate. */
 void hti_link_close(struct hti_link *link, ht_err why);

@@ -2,6 +2,7 @@
 /* Full mailboxes, and what their senders on another node get to know. */
 #include <hardtack/metrics.h>
 
+#include "cluster/link/link.h"
 #include "cluster/route/route.h"
 #include "tests/lib/check.h"
 #include "tests/lib/probe.h"
@@ -571,7 +572,7 @@ TEST(test_frames_that_go_first_have_a_limit)
     pipe_stall(a, b, true);
     link = TAILQ_FIRST(&a->cluster->links);
     for (unsigned i = 0; i < 20000; i++) {
-        hti_link_acknowledge(link, false);
+        hti_link_acknowledge(link);
     }
     CHECK(link_of(a).outbox_bytes < 200000);
     pipe_free(w);
@@ -594,7 +595,7 @@ TEST(test_a_window_that_shrinks_is_still_acknowledged)
     link->window.since_ns = 0;
     hti_window_acked(&link->window, 1000000, 0, 500000);
     hti_window_acked(&link->window, 2000000, 500000, 500000);
-    hti_link_acknowledge(link, false);
+    hti_link_acknowledge(link);
     pipe_settle(w);
     CHECK_OK(cast_one(2048));
     CHECK_OK(ht_cast(a->node, to_b, "between", NULL, 0));
