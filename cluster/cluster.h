@@ -395,13 +395,4 @@ void hti_link_conn_count_received(struct hti_link_conn *conn, size_t bytes);
  * node's name; a name without a mark is copied. */
 void hti_client_owner(const char *name, char ret_owner[HTI_NAME_BYTES_MAX + 1]);
 
-/* ---- for the modules of cluster/ only ------------------------------------ */
-
-/* The module link/ defines this function, but lower modules call it too.
- * mk/modules lists it as an exception to the order. */
-struct hti_link;
-
-/* Releases a reference, and frees the link with the last reference. */
-struct hti_link *hti_link_unref(struct hti_link *link);
-
 #endif /* HTI_CLUSTER_CLUSTER_H */

@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "cluster/link/link.h"
+#include "cluster/route/route.h"
 
 /* ---- writing ------------------------------------------------------------ */
 

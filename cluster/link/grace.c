@@ -17,6 +17,7 @@
 #include "cluster/dial/dial.h"
 #include "cluster/health/health.h"
 #include "cluster/link/link.h"
+#include "cluster/route/route.h"
 
 #define LONGER 3
 /* TCP, TLS and the handshake take five round trips, and one more is spare. */

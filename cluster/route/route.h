@@ -36,6 +36,11 @@ void hti_link_check_ready(struct hti_link *link);
  * becomes ready once the peer has done so too. */
 void hti_link_synced(struct hti_link *link);
 
+/* ---- unref.c ------------------------------------------------------------ */
+
+/* Releases a reference, and frees the link with the last reference. */
+struct hti_link *hti_link_unref(struct hti_link *link);
+
 /* ---- queued_call.c ------------------------------------------------------ */
 
 /* Marks a frame as the call with this tag, before it is queued. */

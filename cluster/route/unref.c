@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unref.c - frees a link, which is this node's state for one connected node,
+ * with its last reference.  Senders and open calls may hold references after
+ * link/ has ended the link, so the tables that they use last until then. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "cluster/erlang/erlang.h"
+#include "cluster/route/lists.h"
+#include "cluster/route/route.h"
+
+struct hti_link *hti_link_unref(struct hti_link *link)
+{
+    /* The answer to a call may hold the last reference, long after the cluster
+     * was freed: do not use link->cluster here. */
+    if (link != NULL &&
+        atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) == 1) {
+        assert(link->session == NULL);
+        hti_announced_forget(link);
+        hti_flow_forget(link);
+        hti_lists_forget(link);
+        hti_rights_fini(&link->rights);
+        hti_erl_link_free(link->erl);
+        hti_outbox_unref(link->outbox);
+        pthread_mutex_destroy(&link->lock);
+        pthread_mutex_destroy(&link->gate);
+        pthread_mutex_destroy(&link->lists_lock);
+        free(link);
+    }
+    return NULL;
+}
