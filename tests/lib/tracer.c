@@ -132,7 +132,9 @@ void tracer_do(ht_node *node,
     CHECK(f != NULL);
     *f = (struct hti_function){
         .item.kind = HTI_ITEM_DONE, .run = fn, .arg = (void *)(uintptr_t)arg};
-    (void)hti_post(node, tracer->ref.pid, &f->item);
+    if (hti_post(node, tracer->ref.pid, &f->item) != HT_OK) {
+        hti_function_drop(f);
+    }
 }
 
 void tracer_on_reply(ht_actor *self, const ht_reply *reply, void *arg)
