@@ -239,8 +239,8 @@ enum hti_affinity {
 /* What happens to a message that leaves an actor's mailbox. */
 enum hti_role {
     HTI_ROLE_PLAIN,    /* the actor handles it */
-    HTI_ROLE_POOL,     /* a worker of the pool does */
-    HTI_ROLE_STAND_IN, /* an actor of a subprocess does: see kin.h */
+    HTI_ROLE_POOL,     /* its handler owns it, and gives it to a worker */
+    HTI_ROLE_STAND_IN, /* it goes to a subprocess: see kin.h */
 };
 
 /* The requests of hti_actor_control(). */

@@ -7,6 +7,7 @@
 #include "addons/entity/manager.h"
 
 #include <hardtack/metrics.h>
+#include <hardtack/pool.h>
 
 #include "addons/entity/data/data.h"
 #include "addons/entity/data/review.h"
@@ -299,7 +300,8 @@ static const char *why_invalid_actor(const ht_actor_spec *a)
     if (!is_name(a->name)) {
         return "actor.name " NAME_RULE;
     }
-    if (a->behavior == NULL || a->behavior->handle == NULL) {
+    if (a->behavior == NULL || a->behavior->handle == NULL ||
+        a->behavior == &ht_pool) {
         return "actor needs a behavior with handle";
     }
     if (a->link || a->scheduler != 0 || a->when_full != HT_REFUSE ||
