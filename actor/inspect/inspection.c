@@ -291,7 +291,7 @@ static bool is_being_built(const struct hti_inbox *in)
                               strcmp(in->item_name, "(restore)") == 0);
 }
 
-void hti_inspections_answer(ht_actor *a)
+void hti_inspection_serve(ht_actor *a)
 {
     const struct hti_inbox *in = a->has_inbox ? hti_inbox_of(a) : NULL;
     const struct hti_wait *wait = in != NULL ? hti_inbox_wait(in) : NULL;

@@ -4,6 +4,7 @@
 #define HTI_ACTOR_INSPECT_PROBES_H
 
 #include "actor/inspect/inspect.h"
+#include "actor/inspect/serve.h"
 
 struct hti_tap;
 
@@ -13,10 +14,6 @@ struct hti_probes {
     LIST_HEAD(, hti_inspection) inspections;
     struct hti_tap *taps[HTI_TAPS_MAX];
 };
-
-/* These two are the functions of struct hti_probe_ops. */
-void hti_inspections_answer(ht_actor *actor);
-void hti_taps_record(ht_actor *actor, const ht_msg *msg, bool is_call);
 
 void hti_taps_free(struct hti_probes *probes);
 

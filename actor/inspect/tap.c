@@ -206,7 +206,7 @@ static bool matches(const struct hti_tap *tap, const ht_msg *msg)
            (ht_ref_is_none(tap->from) || ht_ref_equal(tap->from, msg->from));
 }
 
-void hti_taps_record(ht_actor *a, const ht_msg *msg, bool is_call)
+void hti_tap_note(ht_actor *a, const ht_msg *msg, bool is_call)
 {
     struct hti_tap **taps = lock_taps(a->node);
     bool is_wanted = false;

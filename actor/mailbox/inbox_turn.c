@@ -7,10 +7,10 @@
  * another thread.  So the callback's own stack cannot keep track of the current
  * thread and scheduler.  This file does that bookkeeping on the thread's stack,
  * before and after each part of the callback. */
+#include "actor/inspect/serve.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/mailbox/filter.h"
 #include "actor/mailbox/pause.h"
-#include "actor/mailbox/probe_ops.h"
 #include "actor/sched/fiber.h"
 #include "actor/sched/handoff.h"
 #include "actor/sched/wait.h"

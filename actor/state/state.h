@@ -73,7 +73,6 @@ struct hti_item;
 struct hti_kind_birth;
 struct hti_notes_level;
 struct hti_pool;
-struct hti_probe_ops;
 struct hti_probes;
 struct hti_relation;
 struct hti_shed_counter;
@@ -460,8 +459,7 @@ struct ht_node {
     struct hti_sched *scheds;
     struct hti_notes_level *notes; /* labels and refused casts */
     struct hti_probes *probes;     /* inspections and taps */
-    const struct hti_probe_ops *probe_ops;
-    struct hti_health *health; /* of supervisors: see supervise/health.h */
+    struct hti_health *health;     /* of supervisors: see supervise/health.h */
     /* In a subprocess, an actor with this behavior is spawned for each call
      * that the parent makes to the process as a whole.  It may be NULL. */
     const ht_behavior *inspector;

@@ -6,8 +6,8 @@
 #include <hardtack/test.h>
 
 #include "actor/inspect/inspect.h"
+#include "actor/inspect/serve.h"
 #include "actor/lifecycle/slot.h"
-#include "actor/mailbox/probe_ops.h"
 
 static ht_sim *sim;
 static ht_node *node; /* n0, which has the actors */

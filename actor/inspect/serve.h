@@ -1,24 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* probe_ops.h - lets the runner of an actor serve inspections and taps.  Those
- * belong to actor/inspect, which is a higher module, so the runner reaches them
- * through a table of functions.
+/* serve.h - lets the runner of an actor serve inspections and taps (inspect.h).
  *
  * Thread: the actor's runner. */
-#ifndef HTI_ACTOR_MAILBOX_PROBE_OPS_H
-#define HTI_ACTOR_MAILBOX_PROBE_OPS_H
+#ifndef HTI_ACTOR_INSPECT_SERVE_H
+#define HTI_ACTOR_INSPECT_SERVE_H
 
 #include "actor/mailbox/mailbox.h"
 
-struct hti_probe_ops {
-    void (*inspect)(ht_actor *actor);
-    void (*tap)(ht_actor *actor, const ht_msg *msg, bool is_call);
-};
-
 /* Handles HTI_CONTROL_LOOK, between two callbacks or while one waits. */
-static inline void hti_inspection_serve(ht_actor *actor)
-{
-    actor->node->probe_ops->inspect(actor);
-}
+void hti_inspection_serve(ht_actor *actor);
 
 static inline bool hti_is_tapped(const ht_actor *actor)
 {
@@ -28,11 +18,7 @@ static inline bool hti_is_tapped(const ht_actor *actor)
 }
 
 /* Records a message that a tapped actor is about to handle. */
-static inline void
-hti_tap_note(ht_actor *actor, const ht_msg *msg, bool is_call)
-{
-    actor->node->probe_ops->tap(actor, msg, is_call);
-}
+void hti_tap_note(ht_actor *actor, const ht_msg *msg, bool is_call);
 
 /* Works like hti_tap_note() for any item, and skips those that are no messages
  * for this actor. */
@@ -43,4 +29,4 @@ static inline void hti_tap_item(ht_actor *actor, struct hti_item *item)
     }
 }
 
-#endif /* HTI_ACTOR_MAILBOX_PROBE_OPS_H */
+#endif /* HTI_ACTOR_INSPECT_SERVE_H */
