@@ -31,7 +31,7 @@ static bool turn_all(ht_node *node)
     bool more = false;
 
     for (unsigned i = 0; i < node->scheds_count; i++) {
-        struct hti_turn turn =
+        struct hti_round_result turn =
             hti_sched_turn_alone(&node->scheds[i], TURN_BUDGET);
 
         more |= turn.more || turn.ran;

@@ -129,7 +129,7 @@ void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats)
         .calls_skipped = read_u64(&node->calls_skipped),
         .calls_retried = read_u64(&node->calls_retried),
         .calls_broken = read_u64(&node->calls_broken),
-        .jobs_refused = hti_pool_refused(node->pool),
+        .jobs_refused = hti_blocking_pool_refused(node->pool),
         .handled = read_u64(&node->handled_apart),
         .slow = read_u64(&node->slow),
         .taken = read_u64(&node->taken),
@@ -280,7 +280,7 @@ ht_err hti_rt_show_metrics(ht_node *node)
     if (err == HT_OK) {
         err = hti_health_show(node);
     }
-    return err == HT_OK ? hti_workers_show_metrics(node) : err;
+    return err == HT_OK ? hti_sched_threads_show_metrics(node) : err;
 }
 
 ht_err ht_metric_each(ht_node *node,

@@ -9,8 +9,8 @@
 #include "actor/call/shed.h"
 #include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/peer_state.h"
 #include "actor/lifecycle/relation.h"
-#include "actor/lifecycle/ties.h"
 #include "actor/registry/directory.h"
 #include "actor/sched/blocking.h"
 #include "actor/supervise/health.h"
@@ -103,8 +103,9 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
         err = hti_directory_new(node, &node->directory);
     }
     if (err == HT_OK) {
-        err = hti_pool_new(node, config->pool_threads, config->unblocked,
-                           config->host->pool_inline, &node->pool);
+        err =
+            hti_blocking_pool_new(node, config->pool_threads, config->unblocked,
+                                  config->host->pool_inline, &node->pool);
     }
     if (err != HT_OK) {
         goto fail;
@@ -240,7 +241,7 @@ bool hti_rt_has_stopped_early(ht_node *node)
 
 void hti_rt_stop_pool(ht_node *node)
 {
-    hti_pool_stop(node->pool);
+    hti_blocking_pool_stop(node->pool);
 }
 
 /* Ends the remaining actors in the calling thread, after the schedulers'
@@ -250,7 +251,7 @@ static void finish_actors(ht_node *node)
     while (!hti_rt_is_quiet(node)) {
         hti_rt_stop(node);
         for (unsigned i = 0; i < node->scheds_count; i++) {
-            (void)hti_sched_turn(node, i, TURN_AT_END);
+            (void)hti_sched_round(node, i, TURN_AT_END);
         }
     }
 }
@@ -284,7 +285,7 @@ void hti_rt_free(ht_node *node)
     if (node->pool != NULL) {
         finish_actors(node);
     }
-    hti_pool_free(node->pool);
+    hti_blocking_pool_free(node->pool);
     if (node->slots != NULL) {
         bounce_all(node);
     }
@@ -295,7 +296,7 @@ void hti_rt_free(ht_node *node)
     hti_cancel_records_free(node);
     hti_slots_free(node);
     hti_relations_free(node);
-    hti_ties_free(node);
+    hti_peer_states_free(node);
     hti_health_free(node);
     hti_probes_free(node);
     hti_notes_free(node);

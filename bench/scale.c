@@ -280,8 +280,8 @@ static void followers_free(void)
 {
     hti_rt_stop(other);
     while (!hti_rt_is_quiet(other)) {
-        (void)hti_sched_turn(other, 0, count);
-        (void)hti_sched_turn(other, 1, count);
+        (void)hti_sched_round(other, 0, count);
+        (void)hti_sched_round(other, 1, count);
     }
     hti_rt_free(other);
 }
@@ -676,7 +676,7 @@ static ht_err steal(struct thing *t)
 {
     hti_actor_find(other, far.pid)->home = 0;
     must(ht_cast(other, far, "", t, 0), "cast");
-    return hti_sched_steal(other, 1) && hti_sched_turn(other, 1, 1).ran
+    return hti_sched_steal(other, 1) && hti_sched_round(other, 1, 1).ran
                ? HT_OK
                : HT_EFAILED;
 }

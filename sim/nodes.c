@@ -29,7 +29,7 @@ static uint64_t now_ms(const struct sim_node *n)
 
 static bool turn_once(struct sim_node *n)
 {
-    struct hti_turn next = hti_sched_peek(n->node, 0);
+    struct hti_round_result next = hti_sched_peek(n->node, 0);
 
     n->timer_ms = next.deadline_ns == UINT64_MAX
                       ? UINT64_MAX
@@ -38,7 +38,7 @@ static bool turn_once(struct sim_node *n)
         return !n->has_crashed && hti_rt_run_job(n->node);
     }
     hti_sched_enter(n->node, 0);
-    (void)hti_sched_turn(n->node, 0, TURN_BUDGET);
+    (void)hti_sched_round(n->node, 0, TURN_BUDGET);
     hti_sched_leave(n->node);
     return true;
 }

@@ -83,7 +83,7 @@ struct hti_proxy {
     size_t legs_open;
 
     /* stream.c */
-    STAILQ_HEAD(, hti_piece) pieces;
+    STAILQ_HEAD(, hti_stream_item) items;
     struct hti_stream_window window;
     bool flowing;    /* a message has come */
     uint64_t reader; /* the tag of the latest ht_stream_next_*() */
@@ -123,10 +123,10 @@ void hti_gather_fini(struct hti_proxy *proxy);
 
 /* stream.c */
 /* Passes on as many buffered messages as the reader has asked for. */
-void hti_pieces_pump(struct hti_proxy *proxy);
-void hti_pieces_end(struct hti_proxy *proxy, const ht_reply *reply);
+void hti_stream_items_pump(struct hti_proxy *proxy);
+void hti_stream_items_end(struct hti_proxy *proxy, const ht_reply *reply);
 /* The proxy's message handler, which serves ht_stream_next_*(). */
-ht_err hti_pieces_read(ht_actor *self, const ht_msg *msg, ht_call call);
-void hti_pieces_fini(struct hti_proxy *proxy);
+ht_err hti_stream_items_read(ht_actor *self, const ht_msg *msg, ht_call call);
+void hti_stream_items_fini(struct hti_proxy *proxy);
 
 #endif /* HTI_ACTOR_ASK_PROXY_H */

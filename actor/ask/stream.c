@@ -12,8 +12,8 @@
 #include "base/data/bytes.h"
 
 /* A message of a stream; a letter to the proxy. */
-struct hti_piece {
-    STAILQ_ENTRY(hti_piece) entry;
+struct hti_stream_item {
+    STAILQ_ENTRY(hti_stream_item) entry;
     uint64_t tag;
     size_t len;
     char data[];
@@ -40,20 +40,20 @@ static ht_err give_reader(const struct hti_proxy *c, const ht_reply *reply)
 
 static void drop_first(struct hti_proxy *c)
 {
-    struct hti_piece *p = STAILQ_FIRST(&c->pieces);
+    struct hti_stream_item *p = STAILQ_FIRST(&c->items);
 
-    STAILQ_REMOVE_HEAD(&c->pieces, entry);
+    STAILQ_REMOVE_HEAD(&c->items, entry);
     hti_quota_drop(c->self->node, c->quota, sizeof(*p) + p->len);
     hti_stream_window_read(&c->window, p->len);
     ht_letter_free(p);
 }
 
-static ht_err give_pieces(struct hti_proxy *c)
+static ht_err give_items(struct hti_proxy *c)
 {
-    const struct hti_piece *p;
+    const struct hti_stream_item *p;
     ht_err err = HT_OK;
 
-    while (err == HT_OK && (p = STAILQ_FIRST(&c->pieces)) != NULL) {
+    while (err == HT_OK && (p = STAILQ_FIRST(&c->items)) != NULL) {
         err =
             c->call.id != 0
                 ? ht_reply_more(c->self, c->call, p->data, p->len)
@@ -92,9 +92,9 @@ static ht_err give_end(struct hti_proxy *c)
     return give_reader(c, &end);
 }
 
-void hti_pieces_pump(struct hti_proxy *c)
+void hti_stream_items_pump(struct hti_proxy *c)
 {
-    ht_err err = give_pieces(c);
+    ht_err err = give_items(c);
 
     if (err != HT_OK && err != HT_EBUSY) {
         hti_proxy_finish(c, &(ht_reply){.err = err, .reason = ""});
@@ -109,7 +109,7 @@ void hti_pieces_pump(struct hti_proxy *c)
     }
 }
 
-void hti_pieces_end(struct hti_proxy *c, const ht_reply *reply)
+void hti_stream_items_end(struct hti_proxy *c, const ht_reply *reply)
 {
     /* A peer chooses the length of the reason, too. */
     size_t bytes = reply->len + strlen(reply->reason);
@@ -119,10 +119,10 @@ void hti_pieces_end(struct hti_proxy *c, const ht_reply *reply)
     hti_reply_copy(&c->end, fits ? reply : &no_room);
     c->end_bytes = fits ? bytes : 0;
     hti_quota_keep(c->self->node, c->quota, c->end_bytes);
-    hti_pieces_pump(c);
+    hti_stream_items_pump(c);
 }
 
-ht_err hti_pieces_read(ht_actor *self, const ht_msg *msg, ht_call call)
+ht_err hti_stream_items_read(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     struct hti_proxy *c = self->state;
     struct hti_msg_call read;
@@ -140,14 +140,14 @@ ht_err hti_pieces_read(ht_actor *self, const ht_msg *msg, ht_call call)
     }
     hti_cancel_record_end(hti_answer_take(self, call, &read), false);
     c->reader = read.origin.tag;
-    hti_pieces_pump(c);
+    hti_stream_items_pump(c);
     return HT_OK;
 }
 
-void hti_pieces_fini(struct hti_proxy *c)
+void hti_stream_items_fini(struct hti_proxy *c)
 {
     (void)give_reader(c, &(ht_reply){.err = HT_ENOPROC, .reason = ""});
-    while (!STAILQ_EMPTY(&c->pieces)) {
+    while (!STAILQ_EMPTY(&c->items)) {
         drop_first(c);
     }
     drop_end(c);
@@ -156,10 +156,10 @@ void hti_pieces_fini(struct hti_proxy *c)
 
 /* ---- arriving ----------------------------------------------------------- */
 
-static ht_err on_piece(ht_actor *self, void *letter)
+static ht_err on_item(ht_actor *self, void *letter)
 {
     struct hti_proxy *c = self->state;
-    struct hti_piece *p = letter;
+    struct hti_stream_item *p = letter;
 
     if (self->role == HTI_ROLE_STAND_IN) {
         hti_parent_ops_of(self->node)
@@ -180,18 +180,18 @@ static ht_err on_piece(ht_actor *self, void *letter)
     if (!hti_quota_may_keep(self->node, c->quota)) {
         ht_letter_free(p);
         (void)ht_call_cancel(self, c->leg.call); /* drops what follows, too */
-        hti_pieces_end(c, &no_room);
+        hti_stream_items_end(c, &no_room);
         return HT_OK;
     }
     hti_quota_keep(self->node, c->quota, sizeof(*p) + p->len);
     /* The reader of a relay counts as waiting if it has taken everything. */
-    if (STAILQ_EMPTY(&c->pieces) &&
+    if (STAILQ_EMPTY(&c->items) &&
         (c->call.id != 0 ||
          hti_flight_pending(self->node, c->reader) != NULL)) {
         hti_stream_window_waited(&c->window);
     }
-    STAILQ_INSERT_TAIL(&c->pieces, p, entry);
-    hti_pieces_pump(c);
+    STAILQ_INSERT_TAIL(&c->items, p, entry);
+    hti_stream_items_pump(c);
     return HT_OK;
 }
 
@@ -199,7 +199,7 @@ ht_err
 hti_rt_deliver_item(ht_node *node, uint64_t tag, uint64_t peer, ht_bytes data)
 {
     struct hti_flight *f = hti_flight_pending(node, tag);
-    struct hti_piece *p;
+    struct hti_stream_item *p;
     bool asked;
 
     if (f == NULL || f->peer != peer) {
@@ -216,7 +216,7 @@ hti_rt_deliver_item(ht_node *node, uint64_t tag, uint64_t peer, ht_bytes data)
     if (data.len > 0) {
         memcpy(p->data, data.data, data.len);
     }
-    ht_letter_send(node, (ht_ref){node->local_handle, f->caller}, p, on_piece,
+    ht_letter_send(node, (ht_ref){node->local_handle, f->caller}, p, on_item,
                    ht_letter_free);
     return HT_OK;
 }

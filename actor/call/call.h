@@ -188,15 +188,15 @@ struct hti_flight {
     uint32_t slot;
     uint8_t table;
     /* The record is of the table of threads, but a scheduler has its deadline:
-     * see hti_sched_arm_as_guest(). */
-    bool is_guest;
+     * see hti_sched_arm_incoming(). */
+    bool is_incoming;
     _Atomic uint64_t state; /* generation << 2 | hti_flight_phase */
     _Atomic uint64_t peer;  /* handle of the target's node; 0: this one */
     _Atomic uint64_t target;
     /* generation << 32 | what a stream's writer may still send, as int32_t */
     _Atomic uint64_t demand;
     ht_node *node;
-    LIST_ENTRY(hti_flight) of_peer; /* hti_ties.flights */
+    LIST_ENTRY(hti_flight) of_peer; /* hti_peer_state.flights */
 
     /* set before it is PENDING */
     _Atomic uint64_t caller;

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "actor/lifecycle/ties.h"
+#include "actor/lifecycle/peer_state.h"
 #include "base/data/table.h"
 
 #define CANCEL_SETS 2048
@@ -272,14 +272,15 @@ static struct hti_cancel_record *find(const ht_node *node, struct key key)
 static bool list(struct hti_cancel_record *i)
 {
     bool remote = is_of_peer(i);
-    struct hti_ties *ties = remote ? hti_ties_get(i->node, i->key.peer) : NULL;
+    struct hti_peer_state *peer_state =
+        remote ? hti_peer_state_get(i->node, i->key.peer) : NULL;
 
-    if ((!remote || ties != NULL) && find(i->node, i->key) == NULL) {
+    if ((!remote || peer_state != NULL) && find(i->node, i->key) == NULL) {
         HASH_ADD(hh, i->node->cancel_records->table, key, sizeof(i->key), i);
         i->listed = hti_in_table(&i->hh);
     }
-    if (i->listed && ties != NULL) {
-        LIST_INSERT_HEAD(&ties->cancel_records, i, of_peer);
+    if (i->listed && peer_state != NULL) {
+        LIST_INSERT_HEAD(&peer_state->cancel_records, i, of_peer);
     }
     return i->listed;
 }
@@ -346,12 +347,13 @@ void ht_layer_cancel(ht_node *node, ht_ref actor, uint64_t tag)
 void hti_cancel_records_notify(ht_node *node, uint64_t peer)
 {
     struct hti_cancel_record *i, *next, *gone = NULL;
-    struct hti_ties *ties;
+    struct hti_peer_state *peer_state;
 
     lock(node);
-    ties = hti_ties_find(node, peer);
-    for (i = ties != NULL ? LIST_FIRST(&ties->cancel_records) : NULL; i != NULL;
-         i = next) {
+    peer_state = hti_peer_state_find(node, peer);
+    for (i = peer_state != NULL ? LIST_FIRST(&peer_state->cancel_records)
+                                : NULL;
+         i != NULL; i = next) {
         next = LIST_NEXT(i, of_peer);
         if (i->key.peer == peer) {
             unlist(i);

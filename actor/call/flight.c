@@ -17,16 +17,16 @@
  * its scheduler takes a record of the shared table, and gives only the deadline
  * to that scheduler.
  *
- * Each other node has a list of the calls to it (lifecycle/ties.h).  A call
- * enters that list before it becomes PENDING, and the thread that claims the
- * call removes it.
+ * Each other node has a list of the calls to it (lifecycle/peer_state.h).  A
+ * call enters that list before it becomes PENDING, and the thread that claims
+ * the call removes it.
  *
  * In messages, a call is identified by a 64-bit tag.  From the top, the tag has
  * 8 bits for the table, 32 for the generation, and 24 for the record's index in
  * the table. */
 #include "actor/call/cancel.h"
 #include "actor/call/duration.h"
-#include "actor/lifecycle/ties.h"
+#include "actor/lifecycle/peer_state.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/handoff.h"
 #include "actor/trace/trace.h"
@@ -99,40 +99,42 @@ bool hti_rt_is_pending(ht_node *node, uint64_t tag)
 
 /* ---- the calls to a peer ------------------------------------------------ */
 
-static void count_tied(struct hti_ties *ties, int change)
+static void count_tied(struct hti_peer_state *peer_state, int change)
 {
-    atomic_store_explicit(&ties->flights_count,
-                          ties->flights_count + (uint32_t)change,
+    atomic_store_explicit(&peer_state->flights_count,
+                          peer_state->flights_count + (uint32_t)change,
                           memory_order_relaxed);
 }
 
-static HTI_RARE void enter_peer(struct hti_ties *ties, struct hti_flight *f)
+static HTI_RARE void enter_peer(struct hti_peer_state *peer_state,
+                                struct hti_flight *f)
 {
-    hti_spin_lock(&ties->flights_lock);
-    LIST_INSERT_HEAD(&ties->flights, f, of_peer);
-    count_tied(ties, 1);
-    hti_spin_unlock(&ties->flights_lock);
+    hti_spin_lock(&peer_state->flights_lock);
+    LIST_INSERT_HEAD(&peer_state->flights, f, of_peer);
+    count_tied(peer_state, 1);
+    hti_spin_unlock(&peer_state->flights_lock);
 }
 
 /* Removes a call from its peer's list, whose lock must be held. */
-static void untie(struct hti_ties *ties, struct hti_flight *f)
+static void untie(struct hti_peer_state *peer_state, struct hti_flight *f)
 {
     LIST_REMOVE(f, of_peer);
-    count_tied(ties, -1);
+    count_tied(peer_state, -1);
 }
 
-static HTI_RARE void leave_peer(struct hti_ties *ties, struct hti_flight *f)
+static HTI_RARE void leave_peer(struct hti_peer_state *peer_state,
+                                struct hti_flight *f)
 {
-    hti_spin_lock(&ties->flights_lock);
-    untie(ties, f);
-    hti_spin_unlock(&ties->flights_lock);
+    hti_spin_lock(&peer_state->flights_lock);
+    untie(peer_state, f);
+    hti_spin_unlock(&peer_state->flights_lock);
 }
 
 uint32_t hti_rt_calls_to(ht_node *node, uint64_t peer)
 {
-    const struct hti_ties *ties = hti_ties_find(node, peer);
+    const struct hti_peer_state *peer_state = hti_peer_state_find(node, peer);
 
-    return ties != NULL ? ties->flights_count : 0;
+    return peer_state != NULL ? peer_state->flights_count : 0;
 }
 
 /* ---- records ------------------------------------------------------------ */
@@ -218,14 +220,14 @@ ht_err hti_flight_open(ht_node *node,
                        const struct hti_flight_what *what,
                        struct hti_flight **ret_flight)
 {
-    struct hti_worker *held = NULL;
+    struct hti_sched_thread *held = NULL;
     struct hti_sched *here = NULL;
     struct hti_flight *f;
     uint64_t state;
     uint32_t generation;
     ht_err err;
 
-    if (what->to.node != 0 && hti_ties_get(node, what->to.node) == NULL) {
+    if (what->to.node != 0 && hti_peer_state_get(node, what->to.node) == NULL) {
         return HT_ENOMEM;
     }
     if (self != NULL) {
@@ -263,17 +265,18 @@ ht_err hti_flight_open(ht_node *node,
         LIST_INSERT_HEAD(&self->flights, f, entry);
     }
     if (what->to.node != 0) {
-        enter_peer(hti_ties_find(node, what->to.node), f);
+        enter_peer(hti_peer_state_find(node, what->to.node), f);
     }
     atomic_store_explicit(&f->state, state_of(generation, HTI_FLIGHT_PENDING),
                           memory_order_release);
-    /* Only now, because another thread may fire a guest's deadline at once. */
+    /* Only now, because another thread may fire an incoming deadline at once.
+     */
     if (self != NULL && what->deadline_ns != UINT64_MAX) {
         if (HTI_MOSTLY(here != NULL)) {
             hti_sched_arm(here, &f->deadline, what->deadline_ns);
         } else {
-            f->is_guest = true;
-            hti_sched_arm_as_guest(hti_thread.sched, &f->deadline,
+            f->is_incoming = true;
+            hti_sched_arm_incoming(hti_thread.sched, &f->deadline,
                                    what->deadline_ns);
         }
     }
@@ -284,7 +287,7 @@ ht_err hti_flight_open(ht_node *node,
 
 static HTI_RARE void give_to_threads(struct hti_flight *f)
 {
-    f->is_guest = false;
+    f->is_incoming = false;
     pthread_mutex_lock(&f->node->threads_lock);
     f->next_free = f->node->threads_free;
     f->node->threads_free = f;
@@ -294,7 +297,7 @@ static HTI_RARE void give_to_threads(struct hti_flight *f)
 void hti_flight_back(struct hti_sched *s, struct hti_flight *f)
 {
     hti_sched_disarm(s, &f->deadline);
-    if (HTI_SELDOM(f->is_guest)) {
+    if (HTI_SELDOM(f->is_incoming)) {
         give_to_threads(f);
         return;
     }
@@ -322,7 +325,7 @@ void hti_flight_release(struct hti_flight *f)
 {
     ht_node *node = f->node;
     uint64_t state = atomic_load_explicit(&f->state, memory_order_relaxed);
-    struct hti_worker *held;
+    struct hti_sched_thread *held;
     struct hti_sched *here;
 
     unlist(f);
@@ -341,7 +344,7 @@ void hti_flight_release(struct hti_flight *f)
     atomic_store_explicit(&f->state,
                           state_of((uint32_t)(state >> 2), HTI_FLIGHT_FREE),
                           memory_order_release);
-    if (f->table == HTI_FLIGHT_THREADS && !f->is_guest) {
+    if (f->table == HTI_FLIGHT_THREADS && !f->is_incoming) {
         give_to_threads(f);
     } else if (here == &node->scheds[f->deadline.sched]) {
         hti_flight_back(here, f);
@@ -371,7 +374,7 @@ bool hti_flight_claim(struct hti_flight *f, uint64_t tag)
     }
     peer = atomic_load_explicit(&f->peer, memory_order_relaxed);
     if (peer != 0) {
-        leave_peer(hti_ties_find(f->node, peer), f);
+        leave_peer(hti_peer_state_find(f->node, peer), f);
     }
     return true;
 }
@@ -633,27 +636,30 @@ size_t hti_flights_pending(ht_node *node)
 }
 
 /* Claims the calls to the peer, and returns them, the oldest first. */
-static struct hti_flight *claim_all(struct hti_ties *ties, uint64_t peer)
+static struct hti_flight *claim_all(struct hti_peer_state *peer_state,
+                                    uint64_t peer)
 {
     struct hti_flight *f, *next, *claimed = NULL;
 
-    hti_spin_lock(&ties->flights_lock);
-    for (f = LIST_FIRST(&ties->flights); f != NULL; f = next) {
+    hti_spin_lock(&peer_state->flights_lock);
+    for (f = LIST_FIRST(&peer_state->flights); f != NULL; f = next) {
         next = LIST_NEXT(f, of_peer);
         if (f->peer == peer && take_claim(f, (uint32_t)(f->state >> 2))) {
-            untie(ties, f);
+            untie(peer_state, f);
             f->next_free = claimed;
             claimed = f;
         }
     }
-    hti_spin_unlock(&ties->flights_lock);
+    hti_spin_unlock(&peer_state->flights_lock);
     return claimed;
 }
 
 void hti_flights_fail(ht_node *node, uint64_t peer, ht_err err)
 {
-    struct hti_ties *ties = hti_ties_find(node, peer);
-    struct hti_flight *f = ties != NULL ? claim_all(ties, peer) : NULL, *next;
+    struct hti_peer_state *peer_state = hti_peer_state_find(node, peer);
+    struct hti_flight *f = peer_state != NULL ? claim_all(peer_state, peer)
+                                              : NULL,
+                      *next;
 
     for (; f != NULL; f = next) {
         next = f->next_free;

@@ -247,13 +247,13 @@ void hti_show_defer(ht_actor *self)
 static void call_show(ht_actor *a, FILE *out)
 {
     ht_actor *outer = hti_thread.actor;
-    struct hti_worker *worker =
+    struct hti_sched_thread *thread =
         outer == NULL ? hti_handoff_allow(a, "(show)") : NULL;
 
     hti_thread.actor = a;
     a->behavior->show(a, out);
     hti_thread.actor = outer;
-    hti_handoff_end(worker);
+    hti_handoff_end(thread);
 }
 
 /* The buffer has room for one byte too many, by which a cut is noticed, and for

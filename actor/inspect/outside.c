@@ -36,8 +36,8 @@ static void read_callback(ht_node *node, uint64_t pid, struct hti_outside *ret)
     uint64_t now_ns = hti_now(node);
 
     pthread_mutex_lock(&node->handoff_lock);
-    for (unsigned i = 0; i < node->workers_count; i++) {
-        const struct hti_worker *w = &node->workers[i];
+    for (unsigned i = 0; i < node->sched_threads_count; i++) {
+        const struct hti_sched_thread *w = &node->sched_threads[i];
 
         if (w->slow.ms != 0 && w->slow.pid == pid) {
             (void)hti_utf8_copy(ret->running, sizeof(ret->running),

@@ -64,7 +64,7 @@ struct hti_relation {
     bool fired;     /* the target has ended; the item is sent to ends[0] */
     bool cancelled; /* the watcher is not to be told any more */
     bool keyed;     /* in node->by_key */
-    bool of_peer;   /* in ties->relations */
+    bool of_peer;   /* in peer_state->relations */
     bool counted;   /* in node->relations */
     bool charged;   /* hti_relation_charge() */
     /* The local actor is not notified when the other actor ends.  That is so if
@@ -77,7 +77,8 @@ struct hti_relation {
     /* This monitor was made when its target was ending already.  It reports
      * HT_EXIT_NOPROC, but not before that end is complete. */
     bool is_late;
-    struct hti_ties *ties; /* of the other node; NULL: both ends are here */
+    struct hti_peer_state
+        *peer_state; /* of the other node; NULL: both ends are here */
     uint64_t id;
     /* For HTI_RELATION_WRITABLE: the target is on another node, and its mailbox
      * is full. */

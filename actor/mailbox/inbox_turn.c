@@ -213,7 +213,7 @@ HTI_FLAT void hti_inbox_step_end(ht_actor *a, ht_actor *outer)
 
     hti_thread.actor = outer;
     hti_trace_clear();
-    hti_handoff_end(hti_thread.worker);
+    hti_handoff_end(hti_thread.sched_thread);
     if (returned) {
         finish(a, in);
     }

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/lifecycle/peer_state.h"
 #include "actor/lifecycle/slot.h"
-#include "actor/lifecycle/ties.h"
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
 #include "actor/state/state.h"
@@ -681,11 +681,11 @@ static void update_ranks(struct hti_dir_peer *peer)
 void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
 {
     struct hti_directory *dir = node->directory;
-    struct hti_ties *ties = hti_ties_get(node, peer_node);
+    struct hti_peer_state *peer_state = hti_peer_state_get(node, peer_node);
     struct hti_dir_peer *peer;
 
-    if (ties != NULL) {
-        ties->left = peer_node;
+    if (peer_state != NULL) {
+        peer_state->left = peer_node;
     }
     pthread_mutex_lock(&dir->lock);
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);

@@ -87,7 +87,7 @@ static void give_to_pool(struct hti_fiber *f)
  * node. */
 static struct hti_fiber **own_place(const ht_node *node)
 {
-    struct hti_worker *w = hti_thread.worker;
+    struct hti_sched_thread *w = hti_thread.sched_thread;
 
     return w != NULL && w->node == node ? &w->fiber : NULL;
 }
@@ -121,10 +121,10 @@ void hti_fibers_free(ht_node *node)
 {
     struct hti_fiber *f;
 
-    for (unsigned i = 0; node->workers != NULL && i < node->workers_count;
-         i++) {
-        if (node->workers[i].fiber != NULL) {
-            fiber_free(node->workers[i].fiber);
+    for (unsigned i = 0;
+         node->sched_threads != NULL && i < node->sched_threads_count; i++) {
+        if (node->sched_threads[i].fiber != NULL) {
+            fiber_free(node->sched_threads[i].fiber);
         }
     }
     for (unsigned i = 0; node->scheds != NULL && i < node->scheds_count; i++) {

@@ -53,7 +53,7 @@
 #define LOCK_TRIES       200  /* of a millisecond each */
 #define SLOW_MS          1000 /* a callback is slow after this time */
 
-ht_err hti_workers_new(ht_node *node)
+ht_err hti_sched_threads_new(ht_node *node)
 {
     bool fenced = syscall(SYS_membarrier, BARRIER_REGISTER, 0, 0) == 0;
     size_t size;
@@ -61,51 +61,52 @@ ht_err hti_workers_new(ht_node *node)
     if (node->single_threaded) {
         return HT_OK;
     }
-    node->workers_count = HTI_THREADS_MAX(node->scheds_count);
-    size = node->workers_count * sizeof(*node->workers);
-    node->workers = aligned_alloc(_Alignof(struct hti_worker), size);
+    node->sched_threads_count = HTI_THREADS_MAX(node->scheds_count);
+    size = node->sched_threads_count * sizeof(*node->sched_threads);
+    node->sched_threads =
+        aligned_alloc(_Alignof(struct hti_sched_thread), size);
     node->busy = calloc(1, sizeof(*node->busy));
-    if (node->workers == NULL || node->busy == NULL) {
+    if (node->sched_threads == NULL || node->busy == NULL) {
         return HT_ENOMEM;
     }
-    memset((void *)node->workers, 0, size);
-    for (unsigned i = 0; i < node->workers_count; i++) {
-        node->workers[i].node = node;
-        atomic_init(&node->workers[i].asks, fenced ? 0 : HTI_UNFENCED);
+    memset((void *)node->sched_threads, 0, size);
+    for (unsigned i = 0; i < node->sched_threads_count; i++) {
+        node->sched_threads[i].node = node;
+        atomic_init(&node->sched_threads[i].asks, fenced ? 0 : HTI_UNFENCED);
     }
     return HT_OK;
 }
 
-void hti_workers_free(ht_node *node)
+void hti_sched_threads_free(ht_node *node)
 {
-    free(node->workers);
+    free(node->sched_threads);
     free(node->busy);
 }
 
 /* ---- a scheduler's thread ----------------------------------------------- */
 
-void hti_worker_enter(struct hti_sched *s)
+void hti_sched_thread_enter(struct hti_sched *s)
 {
     ht_node *node = s->node;
-    struct hti_worker *w = node->workers;
+    struct hti_sched_thread *w = node->sched_threads;
 
     pthread_mutex_lock(&node->handoff_lock);
     while (atomic_load_explicit(&w->used, memory_order_relaxed)) {
         w++;
-        assert(w < node->workers + node->workers_count);
+        assert(w < node->sched_threads + node->sched_threads_count);
     }
     atomic_store_explicit(&w->used, true, memory_order_relaxed);
     w->thread = syscall(SYS_gettid);
     w->sched = s;
-    s->worker = w;
+    s->thread = w;
     pthread_mutex_unlock(&node->handoff_lock);
 }
 
-void hti_worker_leave(ht_node *node, struct hti_worker *w)
+void hti_sched_thread_leave(ht_node *node, struct hti_sched_thread *w)
 {
     pthread_mutex_lock(&node->handoff_lock);
     if (w->sched != NULL) {
-        w->sched->worker = NULL;
+        w->sched->thread = NULL;
         w->sched = NULL;
         pthread_cond_broadcast(&node->moved);
     }
@@ -121,7 +122,7 @@ static void lose(ht_node *node, bool apart)
     hti_thread.apart = apart;
 }
 
-void hti_worker_check(struct hti_worker *w)
+void hti_sched_thread_check(struct hti_sched_thread *w)
 {
     ht_node *node = w->node;
 
@@ -152,19 +153,19 @@ void hti_sched_lose(ht_node *node)
     hti_thread.last_items = 0;
 }
 
-struct hti_worker *hti_sched_hold(void)
+struct hti_sched_thread *hti_sched_hold(void)
 {
     return hti_hold();
 }
 
-void hti_sched_release(struct hti_worker *held)
+void hti_sched_release(struct hti_sched_thread *held)
 {
     hti_release(held);
 }
 
 bool hti_sched_is_held(void)
 {
-    const struct hti_worker *w = hti_thread.worker;
+    const struct hti_sched_thread *w = hti_thread.sched_thread;
 
     return hti_thread.lost == NULL &&
            (w == NULL || (atomic_load_explicit(&w->word, memory_order_relaxed) &
@@ -176,7 +177,7 @@ bool hti_sched_is_held(void)
 /* Asks the thread to check in, and returns its word.  If that allows a handoff,
  * the thread will wait for the lock before it touches its scheduler again.  The
  * lock must be held. */
-static uint32_t ask(struct hti_worker *w)
+static uint32_t ask(struct hti_sched_thread *w)
 {
     uint32_t asks = atomic_fetch_or(&w->asks, HTI_ASKED);
 
@@ -199,8 +200,8 @@ struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use)
     ticket = s->tickets++;
     atomic_fetch_add(&s->borrowers, 1);
     node->host->wake(node->host_arg, s->index);
-    while (s->worker != NULL && (int32_t)(ticket - s->admitted) >= 0 &&
-           (ask(s->worker) & HTI_HANDOFF_ALLOWED) == 0) {
+    while (s->thread != NULL && (int32_t)(ticket - s->admitted) >= 0 &&
+           (ask(s->thread) & HTI_HANDOFF_ALLOWED) == 0) {
         /* The wait is timed, because no signal comes if a callback begins. */
         struct timespec end = hti_cond_end(1);
 
@@ -286,7 +287,7 @@ static bool can_look_up_names(ht_node *node)
 
 static const char *message_of(const ht_actor *a)
 {
-    const struct hti_worker *w = hti_thread.worker;
+    const struct hti_sched_thread *w = hti_thread.sched_thread;
 
     if (w == NULL) { /* the node is single-threaded */
         return a->served != NULL ? ht_msg_variant(a->served) : "";
@@ -320,13 +321,13 @@ const char *hti_sched_running(char *actor, size_t actor_len)
 
 bool hti_sched_callback(ht_node *node, unsigned index, struct hti_callback *ret)
 {
-    struct hti_worker *w;
+    struct hti_sched_thread *w;
     uint32_t word;
 
-    if (index >= node->workers_count) {
+    if (index >= node->sched_threads_count) {
         return false;
     }
-    w = &node->workers[index];
+    w = &node->sched_threads[index];
     word = atomic_load_explicit(&w->word, memory_order_relaxed);
     *ret = (struct hti_callback){.number = word / HTI_CALLBACK};
     if ((word & HTI_CALLBACK) != 0) {
@@ -339,12 +340,13 @@ bool hti_sched_callback(ht_node *node, unsigned index, struct hti_callback *ret)
 
 /* Returns whether the thread is still in the callback that has this word.  If
  * so, the watchdog may read w->actor and w->what. */
-static bool is_stopped(struct hti_worker *w, uint32_t word)
+static bool is_stopped(struct hti_sched_thread *w, uint32_t word)
 {
     return ask(w) == word;
 }
 
-static void take(struct hti_worker *w, uint32_t word, struct hti_look *look)
+static void
+take(struct hti_sched_thread *w, uint32_t word, struct hti_look *look)
 {
     struct hti_sched *s = w->sched;
 
@@ -354,19 +356,19 @@ static void take(struct hti_worker *w, uint32_t word, struct hti_look *look)
         atomic_store(&s->apart, true);
     }
     w->sched = NULL;
-    s->worker = NULL;
+    s->thread = NULL;
     pthread_cond_broadcast(&s->node->moved);
     atomic_fetch_add_explicit(&s->node->taken, 1, memory_order_relaxed);
 }
 
 /* A callback is logged after a second, and each time that its duration has
  * doubled.  Returns the duration at which the next line is due. */
-static uint64_t due_ms(const struct hti_worker *w)
+static uint64_t due_ms(const struct hti_sched_thread *w)
 {
     return w->slow.ms == 0 ? SLOW_MS : 2 * w->slow.ms;
 }
 
-static void note_slow(struct hti_worker *w)
+static void note_slow(struct hti_sched_thread *w)
 {
     if (w->slow.ms == 0) {
         w->slow.pid = w->actor->self_pid;
@@ -383,7 +385,8 @@ static void note_slow(struct hti_worker *w)
 
 /* Whether the thread was in a callback at both looks, with only a few in
  * between, and could stay with their actor: see stay() in mailbox/turn.c. */
-static bool has_slow_actor(struct hti_worker *w, uint32_t word, uint64_t now_ns)
+static bool
+has_slow_actor(struct hti_sched_thread *w, uint32_t word, uint64_t now_ns)
 {
     uint32_t before = w->seen * HTI_CALLBACK;
     /* The word counts the beginning and the end of each. */
@@ -397,7 +400,7 @@ static bool has_slow_actor(struct hti_worker *w, uint32_t word, uint64_t now_ns)
 
 /* Checks one thread for the watchdog. node->handoff_lock must be held. */
 static void
-look_at(struct hti_worker *w, uint64_t now_ns, struct hti_look *look)
+look_at(struct hti_sched_thread *w, uint64_t now_ns, struct hti_look *look)
 {
     uint32_t word = atomic_load_explicit(&w->word, memory_order_acquire);
     bool due;
@@ -441,8 +444,8 @@ struct hti_look hti_sched_look(ht_node *node)
     pthread_mutex_lock(&node->handoff_lock);
     hti_busy_look(node->busy, now_ns);
     pthread_mutex_unlock(&node->handoff_lock);
-    for (unsigned i = 0; i < node->workers_count; i++) {
-        struct hti_worker *w = &node->workers[i];
+    for (unsigned i = 0; i < node->sched_threads_count; i++) {
+        struct hti_sched_thread *w = &node->sched_threads[i];
 
         if (atomic_load_explicit(&w->used, memory_order_relaxed)) {
             pthread_mutex_lock(&node->handoff_lock);
@@ -457,8 +460,8 @@ struct hti_look hti_sched_look(ht_node *node)
 
 void hti_sched_tell_slow(ht_node *node)
 {
-    for (unsigned i = 0; i < node->workers_count; i++) {
-        struct hti_worker *w = &node->workers[i];
+    for (unsigned i = 0; i < node->sched_threads_count; i++) {
+        struct hti_sched_thread *w = &node->sched_threads[i];
         char name[HTI_NAME_BYTES_MAX + 1];
         struct hti_slow slow;
         uint64_t ms;
@@ -495,8 +498,8 @@ void hti_rt_health(ht_node *node, uint32_t *ret_busy_ms, uint64_t *ret_queued)
         }
     }
     pthread_mutex_lock(&node->handoff_lock);
-    for (unsigned i = 0; i < node->workers_count; i++) {
-        const struct hti_worker *w = &node->workers[i];
+    for (unsigned i = 0; i < node->sched_threads_count; i++) {
+        const struct hti_sched_thread *w = &node->sched_threads[i];
 
         if (w->slow.ms != 0) {
             const ht_actor *a = hti_actor_find(node, w->slow.pid);
@@ -526,8 +529,8 @@ static void read_slow(ht_metric_rows *rows, void *arg)
     ht_node *node = arg;
     uint64_t now_ns = hti_now(node);
 
-    for (unsigned i = 0; i < node->workers_count; i++) {
-        struct hti_worker *w = &node->workers[i];
+    for (unsigned i = 0; i < node->sched_threads_count; i++) {
+        struct hti_sched_thread *w = &node->sched_threads[i];
         char name[HTI_NAME_BYTES_MAX + 1];
         struct hti_slow slow;
         uint64_t us;
@@ -546,7 +549,7 @@ static void read_slow(ht_metric_rows *rows, void *arg)
     }
 }
 
-ht_err hti_workers_show_metrics(ht_node *node)
+ht_err hti_sched_threads_show_metrics(ht_node *node)
 {
     return ht_metrics_add(node, table, 1, read_slow, node);
 }

@@ -14,7 +14,7 @@
 #include "actor/sched/sched.h"
 #include "actor/state/state.h"
 
-/* hti_worker.word */
+/* hti_sched_thread.word */
 #define HTI_HANDOFF_ALLOWED 1u /* the scheduler may be taken */
 #define HTI_SETTLED         2u /* the callback has run a settled actor's init */
 #define HTI_CALLBACK        4u /* a callback runs; adding it begins or ends one */
@@ -23,7 +23,7 @@
  * thread of its own: changing threads costs a fraction of one callback. */
 #define HTI_LONG_NS UINT64_C(200000)
 
-/* hti_worker.asks */
+/* hti_sched_thread.asks */
 #define HTI_ASKED    1u /* the watchdog asks the thread to check in */
 #define HTI_UNFENCED 2u /* membarrier(2) is not available */
 
@@ -38,7 +38,7 @@ struct hti_slow {
 
 /* What a scheduler's thread publishes about its current callback, for the
  * watchdog. */
-struct hti_worker {
+struct hti_sched_thread {
     _Alignas(64) _Atomic uint32_t word;
     _Atomic uint32_t asks;
     _Atomic(const ht_actor *) actor; /* whose callback runs */
@@ -71,26 +71,27 @@ bool hti_sched_callback(ht_node *node,
 
 /* If the watchdog has asked, finds out whether this thread has lost its
  * scheduler, and ends the turn. */
-void hti_worker_check(struct hti_worker *worker);
+void hti_sched_thread_check(struct hti_sched_thread *thread);
 
 /* Publishes a word that forbids a handoff, and checks whether the watchdog has
  * stepped in. */
-static inline void hti_worker_say(struct hti_worker *w, uint32_t word)
+static inline void hti_sched_thread_say(struct hti_sched_thread *w,
+                                        uint32_t word)
 {
     atomic_store_explicit(&w->word, word, memory_order_relaxed);
     atomic_signal_fence(memory_order_seq_cst);
     if (HTI_SELDOM(atomic_load(&w->asks) != 0)) {
-        hti_worker_check(w);
+        hti_sched_thread_check(w);
     }
 }
 
 /* Allows a handoff.  Call it before a callback of a that is not nested in
  * another callback.  what names the callback for the log, and must stay valid
  * until hti_handoff_end(). */
-static inline struct hti_worker *hti_handoff_allow(const ht_actor *a,
-                                                   const char *what)
+static inline struct hti_sched_thread *hti_handoff_allow(const ht_actor *a,
+                                                         const char *what)
 {
-    struct hti_worker *w = hti_thread.worker;
+    struct hti_sched_thread *w = hti_thread.sched_thread;
 
     if (w != NULL) {
         uint32_t word = atomic_load_explicit(&w->word, memory_order_relaxed);
@@ -104,33 +105,33 @@ static inline struct hti_worker *hti_handoff_allow(const ht_actor *a,
     return w;
 }
 
-static inline void hti_handoff_end(struct hti_worker *w)
+static inline void hti_handoff_end(struct hti_sched_thread *w)
 {
     if (w != NULL) {
         uint32_t word = atomic_load_explicit(&w->word, memory_order_relaxed);
 
         /* The carry ends the callback. */
-        hti_worker_say(w, (word | HTI_HANDOFF_ALLOWED | HTI_SETTLED) + 1);
+        hti_sched_thread_say(w, (word | HTI_HANDOFF_ALLOWED | HTI_SETTLED) + 1);
     }
 }
 
 /* Forbids a handoff until hti_release().  Meanwhile hti_here() reliably says
  * whether this thread still has its scheduler.  Outside a callback it does
  * nothing. */
-static inline struct hti_worker *hti_hold(void)
+static inline struct hti_sched_thread *hti_hold(void)
 {
-    struct hti_worker *w = hti_thread.worker;
+    struct hti_sched_thread *w = hti_thread.sched_thread;
     uint32_t word =
         w != NULL ? atomic_load_explicit(&w->word, memory_order_relaxed) : 0;
 
     if ((word & HTI_HANDOFF_ALLOWED) == 0) {
         return NULL;
     }
-    hti_worker_say(w, word & ~HTI_HANDOFF_ALLOWED);
+    hti_sched_thread_say(w, word & ~HTI_HANDOFF_ALLOWED);
     return w;
 }
 
-static inline void hti_release(struct hti_worker *w)
+static inline void hti_release(struct hti_sched_thread *w)
 {
     if (w != NULL) {
         uint32_t word = atomic_load_explicit(&w->word, memory_order_relaxed);
@@ -141,7 +142,7 @@ static inline void hti_release(struct hti_worker *w)
 }
 
 struct hti_use {
-    struct hti_worker *held;
+    struct hti_sched_thread *held;
     struct hti_sched *borrowed; /* NULL unless the scheduler was lost */
 };
 struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use);
@@ -168,11 +169,11 @@ static inline void hti_unuse(struct hti_use *use)
 /* Admits the threads that wait in hti_use(), and waits until they are done. */
 void hti_sched_stand_aside(struct hti_sched *sched);
 
-ht_err hti_workers_new(ht_node *node);
-void hti_workers_free(ht_node *node);
-ht_err hti_workers_show_metrics(ht_node *node);
+ht_err hti_sched_threads_new(ht_node *node);
+void hti_sched_threads_free(ht_node *node);
+ht_err hti_sched_threads_show_metrics(ht_node *node);
 /* Registers this thread as the scheduler's thread. */
-void hti_worker_enter(struct hti_sched *sched);
-void hti_worker_leave(ht_node *node, struct hti_worker *worker);
+void hti_sched_thread_enter(struct hti_sched *sched);
+void hti_sched_thread_leave(ht_node *node, struct hti_sched_thread *thread);
 
 #endif /* HTI_ACTOR_SCHED_HANDOFF_H */

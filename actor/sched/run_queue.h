@@ -132,7 +132,7 @@ static inline ht_actor *hti_queue_pop(struct hti_sched *s)
  * the fence here. */
 static inline bool hti_is_asked(void)
 {
-    struct hti_worker *w = hti_thread.worker;
+    struct hti_sched_thread *w = hti_thread.sched_thread;
 
     atomic_signal_fence(memory_order_seq_cst);
     return w != NULL && atomic_load(&w->asks) != 0 &&

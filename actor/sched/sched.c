@@ -70,13 +70,13 @@ void hti_sched_enter(ht_node *node, unsigned sched)
     assert(hti_thread.node == NULL);
     hti_thread =
         (struct hti_thread){.node = node, .sched = &node->scheds[sched]};
-    hti_worker_enter(&node->scheds[sched]);
+    hti_sched_thread_enter(&node->scheds[sched]);
 }
 
 void hti_sched_leave(ht_node *node)
 {
     if (hti_thread.node == node) {
-        hti_worker_leave(node, hti_thread.sched->worker);
+        hti_sched_thread_leave(node, hti_thread.sched->thread);
         hti_thread = (struct hti_thread){0};
     }
     if (node->single_threaded) {
@@ -277,35 +277,35 @@ void hti_sched_take_back(struct hti_sched *s)
     }
 }
 
-HTI_RARE void hti_sched_arm_as_guest(struct hti_sched *s,
+HTI_RARE void hti_sched_arm_incoming(struct hti_sched *s,
                                      struct hti_sched_deadline *deadline,
                                      uint64_t at_ns)
 {
-    bool had_guests;
+    bool had_incoming;
 
     deadline->sched = (uint16_t)s->index;
-    hti_spin_lock(&s->guests_lock);
-    hti_heap_add(&s->guests, &deadline->entry, at_ns);
-    had_guests = atomic_exchange(&s->has_guests, true);
-    hti_spin_unlock(&s->guests_lock);
-    if (!had_guests) {
+    hti_spin_lock(&s->incoming_lock);
+    hti_heap_add(&s->incoming, &deadline->entry, at_ns);
+    had_incoming = atomic_exchange(&s->hincomings, true);
+    hti_spin_unlock(&s->incoming_lock);
+    if (!had_incoming) {
         hti_wake(s->node, s->index);
     }
 }
 
-HTI_RARE void hti_sched_move_guests(struct hti_sched *s)
+HTI_RARE void hti_sched_move_incoming(struct hti_sched *s)
 {
-    struct hti_deadline *guests, *first;
+    struct hti_deadline *incoming, *first;
 
-    hti_spin_lock(&s->guests_lock);
-    guests = s->guests;
-    s->guests = NULL;
-    atomic_store(&s->has_guests, false);
-    hti_spin_unlock(&s->guests_lock);
-    while ((first = guests) != NULL) {
+    hti_spin_lock(&s->incoming_lock);
+    incoming = s->incoming;
+    s->incoming = NULL;
+    atomic_store(&s->hincomings, false);
+    hti_spin_unlock(&s->incoming_lock);
+    while ((first = incoming) != NULL) {
         uint64_t at_ns = first->at;
 
-        hti_heap_remove(&guests, first);
+        hti_heap_remove(&incoming, first);
         hti_heap_add(&s->deadlines, first, at_ns);
     }
 }
@@ -316,7 +316,7 @@ static uint64_t fire_deadlines(struct hti_sched *s)
     struct hti_sched_deadline *deadline;
     bool has_fired = false;
 
-    hti_sched_admit_guests(s);
+    hti_sched_admit_incoming(s);
     while ((deadline = hti_sched_pop_due(s, s->now_ns)) != NULL) {
         if (deadline->is_timer) {
             hti_timer_fire(HTI_CONTAINER(deadline, struct hti_timer, deadline));
@@ -351,7 +351,7 @@ static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
         memory_order_relaxed);
 }
 
-static struct hti_turn turn(struct hti_sched *s, unsigned budget)
+static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
 {
     uint64_t turns =
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
@@ -376,7 +376,7 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
         if (hti_thread.apart) {
             unpark(s);
         }
-        return (struct hti_turn){.more = true, .lost = true};
+        return (struct hti_round_result){.more = true, .lost = true};
     }
     turns = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) - turns;
     more = atomic_load(&s->queued) != 0;
@@ -384,7 +384,7 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
     if (more && budget > 0) {
         hti_steal_to_even_out(s);
     }
-    return (struct hti_turn){
+    return (struct hti_round_result){
         .began_ns = s->now_ns,
         .more = more,
         .ran = turns != 0,
@@ -392,10 +392,11 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
     };
 }
 
-struct hti_turn hti_sched_turn_alone(struct hti_sched *s, unsigned budget)
+struct hti_round_result hti_sched_turn_alone(struct hti_sched *s,
+                                             unsigned budget)
 {
     struct hti_thread outer = hti_thread;
-    struct hti_turn done;
+    struct hti_round_result done;
 
     hti_thread = (struct hti_thread){
         .node = s->node, .sched = s, .in_turn = true, .actor = outer.actor};
@@ -403,42 +404,43 @@ struct hti_turn hti_sched_turn_alone(struct hti_sched *s, unsigned budget)
         atomic_store_explicit(&s->node->owner, (uintptr_t)&hti_thread,
                               memory_order_relaxed);
     }
-    done = turn(s, budget);
+    done = run_round(s, budget);
     hti_thread = outer;
     return done;
 }
 
-struct hti_turn hti_sched_turn(ht_node *node, unsigned sched, unsigned budget)
+struct hti_round_result
+hti_sched_round(ht_node *node, unsigned sched, unsigned budget)
 {
     struct hti_sched *s = &node->scheds[sched];
-    struct hti_worker *worker = s->worker;
-    struct hti_turn done;
+    struct hti_sched_thread *thread = s->thread;
+    struct hti_round_result done;
 
     assert(sched < node->scheds_count);
-    if (worker == NULL) {
+    if (thread == NULL) {
         return hti_sched_turn_alone(s, budget);
     }
     hti_thread.in_turn = true;
-    hti_thread.worker = worker;
-    done = turn(s, budget);
+    hti_thread.sched_thread = thread;
+    done = run_round(s, budget);
     if (done.lost) {
-        hti_worker_leave(node, worker);
+        hti_sched_thread_leave(node, thread);
         hti_thread = (struct hti_thread){0};
         return done;
     }
     hti_thread.in_turn = false;
     hti_thread.end_turn = false;
-    hti_thread.worker = NULL;
+    hti_thread.sched_thread = NULL;
     return done;
 }
 
-struct hti_turn hti_sched_peek(ht_node *node, unsigned sched)
+struct hti_round_result hti_sched_peek(ht_node *node, unsigned sched)
 {
     struct hti_sched *s = &node->scheds[sched];
 
-    return (struct hti_turn){
+    return (struct hti_round_result){
         .more = atomic_load(&s->queued) != 0 || !hti_mpsc_is_empty(&s->back) ||
-                atomic_load(&s->has_guests),
+                atomic_load(&s->hincomings),
         .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
     };
 }
@@ -479,13 +481,13 @@ ht_err hti_scheds_new(ht_node *node)
         hti_mpsc_init(&s->back);
         s->now_ns = hti_now(node);
     }
-    return hti_workers_new(node);
+    return hti_sched_threads_new(node);
 }
 
 void hti_scheds_free(ht_node *node)
 {
     hti_fibers_free(node);
-    hti_workers_free(node);
+    hti_sched_threads_free(node);
     if (node->scheds == NULL) {
         return;
     }

@@ -51,7 +51,7 @@ struct hti_thread {
     const ht_actor *spawning;
     struct hti_round round;
     /* Set during a turn if the scheduler can be handed off (handoff.h). */
-    struct hti_worker *worker;
+    struct hti_sched_thread *sched_thread;
     /* affinity.c judges the running actor's turn by the next three fields. */
     ht_actor *receiver; /* the last receiver that had a long mailbox */
     unsigned sends;     /* how many messages it was sent in a row */
@@ -96,7 +96,8 @@ void hti_scheds_free(ht_node *node);
 void hti_sched_take_back(struct hti_sched *sched);
 /* Runs a turn of a node that is single-threaded, or that ends and has no
  * running thread.  This thread may be inside of a turn of another node. */
-struct hti_turn hti_sched_turn_alone(struct hti_sched *s, unsigned budget);
+struct hti_round_result hti_sched_turn_alone(struct hti_sched *s,
+                                             unsigned budget);
 
 /* ---- waking an actor (any thread) --------------------------------------- */
 

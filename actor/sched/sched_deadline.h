@@ -7,7 +7,7 @@
  * wants a deadline removed pushes it to the queue hti_sched.back.
  *
  * A thread that has lost its scheduler in a callback must not wait for the new
- * thread.  So it adds its deadlines to a second heap, that of the guests, which
+ * thread.  So it adds its deadlines to a second heap, hti_sched.incoming, which
  * the scheduler moves into its own before it fires or removes a deadline. */
 #ifndef HTI_ACTOR_SCHED_SCHED_DEADLINE_H
 #define HTI_ACTOR_SCHED_SCHED_DEADLINE_H
@@ -40,15 +40,15 @@ static inline void hti_sched_arm(struct hti_sched *sched,
 }
 
 /* Works like hti_sched_arm() in a thread that has lost the scheduler. */
-void hti_sched_arm_as_guest(struct hti_sched *sched,
+void hti_sched_arm_incoming(struct hti_sched *sched,
                             struct hti_sched_deadline *deadline,
                             uint64_t at_ns);
-void hti_sched_move_guests(struct hti_sched *sched);
+void hti_sched_move_incoming(struct hti_sched *sched);
 
-static inline void hti_sched_admit_guests(struct hti_sched *sched)
+static inline void hti_sched_admit_incoming(struct hti_sched *sched)
 {
-    if (HTI_SELDOM(atomic_load(&sched->has_guests))) {
-        hti_sched_move_guests(sched);
+    if (HTI_SELDOM(atomic_load(&sched->hincomings))) {
+        hti_sched_move_incoming(sched);
     }
 }
 
@@ -56,7 +56,7 @@ static inline void hti_sched_admit_guests(struct hti_sched *sched)
 static inline void hti_sched_disarm(struct hti_sched *sched,
                                     struct hti_sched_deadline *deadline)
 {
-    hti_sched_admit_guests(sched);
+    hti_sched_admit_incoming(sched);
     if (hti_deadline_is_armed(&deadline->entry)) {
         assert(deadline->sched == sched->index);
         hti_heap_remove(&sched->deadlines, &deadline->entry);

@@ -72,13 +72,13 @@ struct hti_inbox;
 struct hti_item;
 struct hti_kind_birth;
 struct hti_notes_level;
-struct hti_pool;
+struct hti_blocking_pool;
 struct hti_probes;
 struct hti_relation;
 struct hti_shed_counter;
 struct hti_spawn_wait;
 struct hti_stand_ins;
-struct hti_ties;
+struct hti_peer_state;
 struct hti_timer;
 struct hti_watch;
 
@@ -138,7 +138,7 @@ struct hti_sched {
     _Atomic bool in_slow_turn; /* The running actor is marked as slow. */
 
     /* Only the thread that runs the scheduler writes these fields. */
-    _Atomic uint64_t now_ns;        /* when its turn began */
+    _Atomic uint64_t now_ns;        /* when its round began */
     struct hti_deadline *deadlines; /* the root of its heap; in nanoseconds */
     struct hti_thief thief;
     unsigned extra_budget; /* more messages for the next turn */
@@ -150,16 +150,16 @@ struct hti_sched {
     struct hti_mpsc back; /* deadlines that other threads have returned */
     /* The deadlines that threads have set after they had lost this scheduler:
      * see sched/sched_deadline.h. */
-    struct hti_spin guests_lock;
-    _Atomic bool has_guests;
-    struct hti_deadline *guests;
+    struct hti_spin incoming_lock;
+    _Atomic bool hincomings;
+    struct hti_deadline *incoming;
 
     struct hti_spin fibers_lock; /* see sched/fiber.c */
     unsigned free_fibers_count;
     struct hti_fiber *free_fibers;
 
     /* node->handoff_lock guards these fields: see sched/handoff.c. */
-    struct hti_worker *worker; /* the thread that runs it, or NULL */
+    struct hti_sched_thread *thread; /* the thread that runs it, or NULL */
     /* threads that are in hti_use(), or wait there */
     _Atomic unsigned borrowers;
     /* Each borrower draws a ticket, and may enter when its ticket is below
@@ -423,7 +423,7 @@ _Static_assert((offsetof(struct ht_actor, mailbox) +
 
 /* ---- the node ----------------------------------------------------------- */
 
-#define HTI_TIES_CHUNK 256
+#define HTI_PEER_STATE_CHUNK 256
 
 struct ht_node {
     /* ---- set once ---- */
@@ -455,7 +455,7 @@ struct ht_node {
     void *parent_arg;
 
     struct hti_directory *directory;
-    struct hti_pool *pool;
+    struct hti_blocking_pool *pool;
     struct hti_sched *scheds;
     struct hti_notes_level *notes; /* labels and refused casts */
     struct hti_probes *probes;     /* inspections and taps */
@@ -465,8 +465,8 @@ struct ht_node {
     const ht_behavior *inspector;
 
     /* Threads that run schedulers, and who has which: see sched/handoff.c. */
-    struct hti_worker *workers;
-    unsigned workers_count;
+    struct hti_sched_thread *sched_threads;
+    unsigned sched_threads_count;
     struct hti_busy *busy; /* NULL in a single-threaded node */
     pthread_mutex_t handoff_lock;
     pthread_cond_t moved;
@@ -531,7 +531,8 @@ struct ht_node {
     _Atomic size_t relations;   /* attached, and not freed yet */
     _Atomic size_t remote_made; /* monitors and links that peers asked for */
 
-    _Atomic(struct hti_ties *) ties[HTI_HANDLES_MAX / HTI_TIES_CHUNK];
+    _Atomic(struct hti_peer_state *)
+        peer_states[HTI_HANDLES_MAX / HTI_PEER_STATE_CHUNK];
 
     /* calls in flight: one table a scheduler, the last for ordinary threads */
     struct hti_flight_table flights[HTI_SCHEDS_MAX + 1];

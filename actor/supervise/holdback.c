@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "actor/lifecycle/ties.h"
+#include "actor/lifecycle/peer_state.h"
 #include "actor/registry/directory.h"
 #include "actor/supervise/kind.h"
 #include "base/data/table.h"
@@ -16,9 +16,9 @@
 
 static bool has_given_notice(ht_node *node, uint64_t handle)
 {
-    const struct hti_ties *ties = hti_ties_find(node, handle);
+    const struct hti_peer_state *peer_state = hti_peer_state_find(node, handle);
 
-    return ties != NULL && ties->left == handle;
+    return peer_state != NULL && peer_state->left == handle;
 }
 
 /* A node that has restarted has another handle, so nodes are told apart by

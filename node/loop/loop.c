@@ -420,7 +420,7 @@ static void poll_before_round(struct hti_loop *loop)
 /* Whether a turn now would run actors. */
 static bool has_work(struct hti_loop *loop)
 {
-    struct hti_turn turn = hti_sched_peek(loop->node, loop->index);
+    struct hti_round_result turn = hti_sched_peek(loop->node, loop->index);
 
     return turn.more || turn.deadline_ns <= hti_clock_ns();
 }
@@ -435,7 +435,7 @@ enum outcome { DONE, LEFT, LOST };
 static enum outcome
 loop_round(struct hti_loop *loop, unsigned budget, uint64_t *ret_deadline_ns)
 {
-    struct hti_turn turn;
+    struct hti_round_result turn;
     uint64_t now_ns, next_ms;
 
     atomic_exchange(&loop->state, STATE_RUNNING);
@@ -443,7 +443,7 @@ loop_round(struct hti_loop *loop, unsigned budget, uint64_t *ret_deadline_ns)
     if (atomic_load(&loop->threads->dozes) && has_work(loop)) {
         hti_loop_threads_rouse(loop->threads);
     }
-    turn = hti_sched_turn(loop->node, loop->index, budget);
+    turn = hti_sched_round(loop->node, loop->index, budget);
     if (turn.lost) {
         /* The new thread must run a round, to notice what the callback has
          * changed since the handoff. */

@@ -8,7 +8,7 @@
  *                  which the descriptors were last checked.  Otherwise a slow
  *                  handler would make a peer seem silent although its bytes
  *                  are waiting to be read.
- *   2 turn         hti_sched_turn() runs actors and their timers, for about
+ *   2 turn         hti_sched_round() runs actors and their timers, for about
  *                  half a millisecond at most.
  *   3 tasks        Functions run that other threads have posted with
  *                  hti_loop_post().

@@ -36,7 +36,7 @@ static void ask(struct hti_conn *conn, unsigned what)
 static void link_wake(void *arg)
 {
     struct hti_conn *conn = arg;
-    struct hti_worker *held = hti_sched_hold();
+    struct hti_sched_thread *held = hti_sched_hold();
 
     if (!hti_loop_is_current(conn->loop)) {
         atomic_fetch_add(&conn->server->unsent, 1);
@@ -54,7 +54,7 @@ static void link_close(void *arg, ht_err why)
 {
     struct hti_conn *conn = arg;
     int none = HT_OK;
-    struct hti_worker *held = hti_sched_hold();
+    struct hti_sched_thread *held = hti_sched_hold();
 
     atomic_compare_exchange_strong(&conn->close_why, &none, (int)why);
     if (!hti_loop_is_current(conn->loop)) {

@@ -177,7 +177,7 @@ struct hti_carried *hti_carried_of(const ht_actor *self)
 
 void hti_carried_name_callback(ht_actor *self, const char *name)
 {
-    struct hti_worker *held = hti_hold();
+    struct hti_sched_thread *held = hti_hold();
 
     if (held != NULL && held->actor == self) {
         held->what = name;

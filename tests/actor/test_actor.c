@@ -93,7 +93,7 @@ TEST(test_who_waits_runs_before_a_batch_is_written)
     CHECK_OK(ht_cast(node, sender, "", NULL, 0));
     CHECK_OK(ht_cast(node, sender, "", NULL, 0));
     CHECK_OK(ht_cast(node, other, "hello", "x", 1));
-    CHECK(hti_sched_turn(node, 0, 4096).more);
+    CHECK(hti_sched_round(node, 0, 4096).more);
     assert_int_equal(batches, 1);
     TRACER_CHECK(&p, "hello(x) ");
 }

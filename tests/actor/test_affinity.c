@@ -41,8 +41,8 @@ static ht_err send_batch(ht_actor *self, const ht_msg *msg, ht_call call)
 static void settle(void)
 {
     while (hti_sched_peek(node, 0).more || hti_sched_peek(node, 1).more) {
-        (void)hti_sched_turn(node, 0, 4096);
-        (void)hti_sched_turn(node, 1, 4096);
+        (void)hti_sched_round(node, 0, 4096);
+        (void)hti_sched_round(node, 1, 4096);
     }
 }
 
@@ -149,8 +149,8 @@ TEST(test_bound_senders_find_a_receiver_away_from_home)
     atomic_store(&hti_actor_find(node, sink.pid)->pinned, false);
     /* The first sender wakes it on scheduler 0, where it never gets idle. */
     for (int round = 0; round < 4; round++) {
-        (void)hti_sched_turn(node, 0, 4 * HTI_TURN_MESSAGES);
-        (void)hti_sched_turn(node, 1, 4 * HTI_TURN_MESSAGES);
+        (void)hti_sched_round(node, 0, 4 * HTI_TURN_MESSAGES);
+        (void)hti_sched_round(node, 1, 4 * HTI_TURN_MESSAGES);
         wake_senders();
     }
     CHECK(hti_sched_peek(node, 0).more != hti_sched_peek(node, 1).more);
@@ -195,7 +195,7 @@ TEST(test_no_helper_is_woken_for_the_long_turns_of_bound_senders)
     CHECK(!hti_sched_steal(node, 0));
     atomic_store(&hti_actor_find(node, sink.pid)->pinned, false);
     wakes = host.wakes;
-    while (hti_sched_turn(node, 1, 4096).more) {
+    while (hti_sched_round(node, 1, 4096).more) {
     }
     assert_int_equal(host.wakes, wakes);
 }

@@ -158,7 +158,7 @@ TEST(test_a_call_that_is_late_is_not_handled)
     timeout_ms = 10;
     tracer_do(node, &caller, call, "q");
     /* The caller's turn only; then time passes before the callee's. */
-    hti_sched_turn(node, 0, 1);
+    hti_sched_round(node, 0, 1);
     host.now_ns += 20000000;
     host_run(&host);
     TRACER_CHECK(&callee, "");
@@ -605,7 +605,7 @@ TEST(test_writable_comes_when_the_mailbox_is_half_empty)
     }
     tracer_do(node, &caller, ask_writable, &callee.ref);
     /* callee became runnable first: 64 messages, then the caller's request */
-    hti_sched_turn(node, 0, 65);
+    hti_sched_round(node, 0, 65);
     CHECK_OK(caller.err);
     TRACER_CHECK(&caller, "");
     host_run(&host);

@@ -334,11 +334,11 @@ static ht_err query(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static void *turn_while_busy(void *arg)
 {
-    struct hti_turn turn;
+    struct hti_round_result turn;
 
     hti_sched_enter(one.node, 0);
     do {
-        turn = hti_sched_turn(one.node, 0, 64);
+        turn = hti_sched_round(one.node, 0, 64);
     } while (turn.more && !turn.lost);
     CHECK(turn.lost == (arg != NULL));
     CHECK(hti_sched_current(one.node) == (arg != NULL ? -1 : 0));

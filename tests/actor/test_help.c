@@ -33,7 +33,7 @@ static unsigned burst(uint64_t each_ns)
     for (unsigned i = 0; i < ACTORS; i++) {
         CHECK_OK(ht_cast(host.node, actors[i], "work", NULL, 0));
     }
-    while (hti_sched_turn(host.node, 0, 4096).more) {
+    while (hti_sched_round(host.node, 0, 4096).more) {
     }
     assert_int_equal(handled, ACTORS);
     return handled_before_wake;

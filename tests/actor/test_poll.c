@@ -60,7 +60,7 @@ static void check_poll(unsigned want)
     start((ht_actor_spec){.behavior = &repeater, .waits = true}, 1);
     hti_poll_track(node, true);
     do {
-        (void)hti_sched_turn(node, 0, 4096);
+        (void)hti_sched_round(node, 0, 4096);
         CHECK(repeats <= ROUND_JOBS + HTI_STRIDE_MAX);
     } while (hti_poll_has_backlog(node));
     hti_poll_track(node, false);
@@ -111,7 +111,7 @@ TEST(test_messages_before_and_in_a_pool)
     ht_pool_spec pool = {.worker.behavior = &worker, .workers = 2};
 
     start((ht_actor_spec){.behavior = &ht_pool, .arg = &pool}, JOBS);
-    (void)hti_sched_turn(node, 0, 4096);
+    (void)hti_sched_round(node, 0, 4096);
     start((ht_actor_spec){.behavior = &ht_pool, .arg = &pool}, JOBS);
     check_poll(2 * JOBS);
 }

@@ -175,7 +175,7 @@ TEST(test_work_of_an_actor_that_ended_is_dropped)
 
 TEST(test_a_full_queue_refuses)
 {
-    enum { MANY = HTI_POOL_JOBS_MAX + HTI_POOL_THREADS_DEFAULT + 1 };
+    enum { MANY = HTI_BLOCKING_JOBS_MAX + HTI_BLOCKING_THREADS_DEFAULT + 1 };
     static struct work work[MANY];
     struct host_threads host;
     ht_node *node = host_threads_new(&host, 1);
@@ -191,13 +191,13 @@ TEST(test_a_full_queue_refuses)
     }
     /* As many as there are threads, and all of them busy. */
     ask(node, ref,
-        (struct request){work, HTI_POOL_THREADS_DEFAULT, &err, &asked});
+        (struct request){work, HTI_BLOCKING_THREADS_DEFAULT, &err, &asked});
     door_wait(&asked, 1);
     CHECK_OK(err);
-    door_wait(&begun, HTI_POOL_THREADS_DEFAULT);
+    door_wait(&begun, HTI_BLOCKING_THREADS_DEFAULT);
     ask(node, ref,
-        (struct request){work + HTI_POOL_THREADS_DEFAULT, HTI_POOL_JOBS_MAX + 1,
-                         &err, &asked});
+        (struct request){work + HTI_BLOCKING_THREADS_DEFAULT,
+                         HTI_BLOCKING_JOBS_MAX + 1, &err, &asked});
     door_wait(&asked, 2);
     CHECK_ERR(err, HT_EBUSY);
     hti_rt_stats(node, &stats);

@@ -89,7 +89,7 @@ static unsigned round_on(unsigned sched)
 {
     unsigned before = handled;
 
-    (void)hti_sched_turn(node, sched, BUDGET);
+    (void)hti_sched_round(node, sched, BUDGET);
     return handled - before;
 }
 

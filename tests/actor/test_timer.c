@@ -160,7 +160,7 @@ TEST(test_timers_end_with_their_actor)
     a_starts("i", 10, 10);
     CHECK_OK(ht_kill(node, a.ref));
     host_run(&host);
-    CHECK(hti_sched_turn(node, 0, 1).deadline_ns == UINT64_MAX);
+    CHECK(hti_sched_round(node, 0, 1).deadline_ns == UINT64_MAX);
     TRACER_CHECK(&a, "end(killed:killed) ");
 }
 

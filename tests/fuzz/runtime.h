@@ -41,7 +41,7 @@ no_log(ht_log_level level, const char *id, const char *text, void *arg)
 
 static inline void run(ht_node *node)
 {
-    while (hti_sched_turn(node, 0, 64).more) {
+    while (hti_sched_round(node, 0, 64).more) {
     }
 }
 

@@ -125,7 +125,7 @@ ht_node *host_new(struct host *host)
 
 void host_run(struct host *host)
 {
-    while (hti_sched_turn(host->node, 0, TURN_BUDGET).more) {
+    while (hti_sched_round(host->node, 0, TURN_BUDGET).more) {
     }
 }
 
@@ -134,7 +134,8 @@ void host_advance(struct host *host, uint64_t ms)
     uint64_t end = host->now_ns + ms * 1000000;
 
     for (;;) {
-        struct hti_turn turn = hti_sched_turn(host->node, 0, TURN_BUDGET);
+        struct hti_round_result turn =
+            hti_sched_round(host->node, 0, TURN_BUDGET);
 
         if (turn.more) {
             continue;
@@ -302,7 +303,8 @@ static void serve(struct host_sched *t)
 
     hti_sched_enter(node, t->index);
     while (!atomic_load(&t->host->stop)) {
-        struct hti_turn turn = hti_sched_turn(node, t->index, TURN_BUDGET);
+        struct hti_round_result turn =
+            hti_sched_round(node, t->index, TURN_BUDGET);
 
         if (turn.lost) {
             return;
@@ -397,8 +399,8 @@ host_threads_start(struct host_threads *host, unsigned count, bool barrier)
     }
     pthread_condattr_destroy(&attr);
     CHECK_OK(hti_rt_new(&config, &host->node));
-    for (unsigned i = 0; i < host->node->workers_count; i++) {
-        atomic_fetch_or(&host->node->workers[i].asks,
+    for (unsigned i = 0; i < host->node->sched_threads_count; i++) {
+        atomic_fetch_or(&host->node->sched_threads[i].asks,
                         barrier ? 0 : HTI_UNFENCED);
     }
     for (unsigned i = 0; i < count + HOST_SPARES; i++) {

@@ -55,7 +55,7 @@ static const struct hti_host_ops host_ops = {
 static bool node_step(struct pipe_node *n, uint64_t *next_ms)
 {
     uint64_t now_ms = pipe_now_ms(n->world);
-    struct hti_turn turn = {.deadline_ns = UINT64_MAX};
+    struct hti_round_result turn = {.deadline_ns = UINT64_MAX};
     bool busy = false;
 
     if (n->node == NULL) {
@@ -73,7 +73,7 @@ static bool node_step(struct pipe_node *n, uint64_t *next_ms)
     }
     n->woken = false;
     if (!n->held) {
-        turn = hti_sched_turn(n->node, 0, 64);
+        turn = hti_sched_round(n->node, 0, 64);
     }
     if (turn.deadline_ns != UINT64_MAX &&
         (turn.deadline_ns + MS - 1) / MS < *next_ms) {

@@ -134,7 +134,7 @@ bool pipe_process_down(struct pipe_process *p, size_t max)
 
 bool pipe_process_turn(struct pipe_process *p, unsigned budget)
 {
-    struct hti_turn turn = hti_sched_turn(p->node, 0, budget);
+    struct hti_round_result turn = hti_sched_round(p->node, 0, budget);
 
     return turn.ran || turn.more;
 }

@@ -183,7 +183,7 @@ ht_err probe_run(struct pipe_node *node,
     ht_err err = ht_cast(node->node, probe->ref, RUN, &at, sizeof at);
 
     for (unsigned i = 0; err == HT_OK && !job.done && i < 10; i++) {
-        (void)hti_sched_turn(node->node, 0, 64);
+        (void)hti_sched_round(node->node, 0, 64);
     }
     return err != HT_OK ? err : job.err;
 }

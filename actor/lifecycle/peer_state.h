@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ties.h - declares the record that the actor runtime keeps for each other
- * node.  It lists the monitors, actor links and calls that involve that node.
- * When the node goes down, only these lists need to be visited.
+/* peer_state.h - declares the record that the actor runtime keeps for each
+ * other node.  It lists the monitors, actor links and calls that involve that
+ * node. When the node goes down, only these lists need to be visited.
  *
  * A node is identified by a numeric handle, and a part of that handle is the
  * index of its record.  Only one node has an index at a time, but a later node
@@ -10,12 +10,12 @@
  *
  * Thread: any.  Records are allocated in chunks and freed only with the
  * runtime, so a lookup needs no lock. */
-#ifndef HTI_ACTOR_LIFECYCLE_TIES_H
-#define HTI_ACTOR_LIFECYCLE_TIES_H
+#ifndef HTI_ACTOR_LIFECYCLE_PEER_STATE_H
+#define HTI_ACTOR_LIFECYCLE_PEER_STATE_H
 
 #include "actor/state/state.h"
 
-struct hti_ties {
+struct hti_peer_state {
     _Alignas(64) struct hti_relation_keys relations; /* (lock) */
     _Atomic size_t made; /* the monitors and links that it has asked for */
     /* The handle of the latest node that has announced its end, or 0. */
@@ -28,23 +28,25 @@ struct hti_ties {
     _Atomic uint32_t flights_count; /* written under the lock */
 };
 
-static inline _Atomic(struct hti_ties *) *hti_ties_chunk(ht_node *node,
-                                                         uint64_t peer)
+static inline _Atomic(struct hti_peer_state *) *
+hti_peer_state_chunk(ht_node *node, uint64_t peer)
 {
-    return &node->ties[peer % HTI_HANDLES_MAX / HTI_TIES_CHUNK];
+    return &node->peer_states[peer % HTI_HANDLES_MAX / HTI_PEER_STATE_CHUNK];
 }
 
 /* Returns the peer's record, or NULL if its chunk was never allocated. */
-static inline struct hti_ties *hti_ties_find(ht_node *node, uint64_t peer)
+static inline struct hti_peer_state *hti_peer_state_find(ht_node *node,
+                                                         uint64_t peer)
 {
-    struct hti_ties *chunk = atomic_load(hti_ties_chunk(node, peer));
+    struct hti_peer_state *chunk =
+        atomic_load(hti_peer_state_chunk(node, peer));
 
-    return chunk != NULL ? &chunk[peer % HTI_TIES_CHUNK] : NULL;
+    return chunk != NULL ? &chunk[peer % HTI_PEER_STATE_CHUNK] : NULL;
 }
 
 /* Returns the peer's record, and allocates it if necessary.  Returns NULL if
  * memory is short. */
-struct hti_ties *hti_ties_get(ht_node *node, uint64_t peer);
-void hti_ties_free(ht_node *node);
+struct hti_peer_state *hti_peer_state_get(ht_node *node, uint64_t peer);
+void hti_peer_states_free(ht_node *node);
 
-#endif /* HTI_ACTOR_LIFECYCLE_TIES_H */
+#endif /* HTI_ACTOR_LIFECYCLE_PEER_STATE_H */
