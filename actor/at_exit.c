@@ -4,7 +4,7 @@
  * local messages and timers work, and no link is touched. */
 #include <time.h>
 
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/run/lifecycle.h"
 #include "actor/sched/sched.h"
 
 #define TURN_BUDGET 1024

@@ -4,11 +4,11 @@
  * need that. */
 #include <hardtack/layer.h>
 
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/lifecycle.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/notes.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/birth.h"
 #include "actor/state/state.h"
 
 /* A callback that fails because its wait was cancelled is not at fault, so the

@@ -8,7 +8,7 @@
 #include "actor/call/duration.h"
 #include "actor/call/shed.h"
 #include "actor/registry/directory.h"
-#include "actor/sched/blocking.h"
+#include "actor/run/blocking.h"
 #include "actor/sched/handoff.h"
 #include "actor/supervise/health.h"
 

@@ -13,8 +13,8 @@
 #include <hardtack/kv.h>
 #include <hardtack/metrics.h>
 
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/rights.h"
+#include "actor/state/slot.h"
 #include "addons/entity/instance/instance.h"
 #include "addons/gateway/http/pages.h"
 #include "base/data/table.h"

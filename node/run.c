@@ -12,7 +12,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "actor/sched/wait.h"
+#include "actor/run/wait.h"
 #include "base/report/invalid.h"
 #include "cluster/route/flow.h"
 #include "node/net/epmd.h"

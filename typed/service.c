@@ -15,7 +15,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "actor/remote/erlang.h"
-#include "actor/sched/wait.h"
+#include "actor/run/wait.h"
 #include "base/text/term_mark.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/service_codec.h"

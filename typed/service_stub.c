@@ -14,7 +14,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "actor/ask/dest.h"
-#include "actor/sched/wait.h"
+#include "actor/run/wait.h"
 #include "base/data/mem.h"
 #include "base/os/error_message.h"
 #include "proto/arena.h"

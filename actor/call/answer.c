@@ -15,8 +15,8 @@
  * to start it again. */
 #include "actor/call/cancel.h"
 #include "actor/call/shed.h"
-#include "actor/mailbox/attach.h"
-#include "actor/sched/timer.h"
+#include "actor/event/timer.h"
+#include "actor/run/attach.h"
 #include "actor/trace/trace.h"
 
 #include <stdlib.h>

@@ -6,8 +6,8 @@
 #define HTI_ACTOR_CALL_CALL_H
 
 #include "actor/mailbox/mailbox.h"
+#include "actor/run/wait.h"
 #include "actor/sched/sched_deadline.h"
-#include "actor/sched/wait.h"
 #include "actor/trace/trace.h"
 
 /* ---- received ----------------------------------------------------------- */

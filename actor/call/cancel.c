@@ -4,11 +4,11 @@
  * stops waiting, and the writing end of streams, which are calls with many
  * replies.  It keeps the records that both need (cancel.h). */
 #include "actor/call/cancel.h"
-#include "actor/mailbox/attach.h"
+#include "actor/run/attach.h"
 
 #include <stdlib.h>
 
-#include "actor/lifecycle/peer_state.h"
+#include "actor/state/peer_state.h"
 #include "base/data/table.h"
 
 #define CANCEL_SETS 2048

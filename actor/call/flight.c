@@ -17,7 +17,7 @@
  * its scheduler takes a record of the shared table, and gives only the deadline
  * to that scheduler.
  *
- * Each other node has a list of the calls to it (lifecycle/peer_state.h).  A
+ * Each other node has a list of the calls to it (state/peer_state.h).  A
  * call enters that list before it becomes PENDING, and the thread that claims
  * the call removes it.
  *
@@ -26,9 +26,9 @@
  * the table. */
 #include "actor/call/cancel.h"
 #include "actor/call/duration.h"
-#include "actor/lifecycle/peer_state.h"
-#include "actor/sched/fd_watch.h"
+#include "actor/event/fd_watch.h"
 #include "actor/sched/handoff.h"
+#include "actor/state/peer_state.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
 

@@ -10,11 +10,11 @@
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/event/timer.h"
 #include "actor/inspect/probes.h"
-#include "actor/lifecycle/lifecycle.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/run/lifecycle.h"
 #include "actor/sched/handoff.h"
-#include "actor/sched/timer.h"
 #include "base/text/utf8.h"
 
 /* No more items of a mailbox are counted, so that the actor soon goes on. */

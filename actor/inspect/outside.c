@@ -3,12 +3,12 @@
  * They come from several locks, so they are no snapshot of a single moment. */
 #include <string.h>
 
+#include "actor/event/relation.h"
 #include "actor/inspect/inspect.h"
-#include "actor/lifecycle/relation.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/groups.h"
+#include "actor/run/wait.h"
 #include "actor/sched/handoff.h"
-#include "actor/sched/wait.h"
+#include "actor/state/slot.h"
 #include "base/text/utf8.h"
 
 /* node->lock is held while the relations of an actor are counted. */

@@ -13,9 +13,9 @@
 #include <string.h>
 
 #include "actor/inspect/probes.h"
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/mailbox/mailbox.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/slot.h"
 #include "base/text/utf8.h"
 
 /* What a tap keeps until it is read. */

@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
+#include "actor/event/relation.h"
 #include "actor/inspect/serve.h"
-#include "actor/lifecycle/relation.h"
 
 #define AHEAD_MAX 1024 /* items that are looked at in one go */
 

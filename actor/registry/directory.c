@@ -8,10 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
 #include "actor/registry/name_cache.h"
+#include "actor/state/slot.h"
 #include "actor/state/state.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"

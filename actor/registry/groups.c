@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/lifecycle/peer_state.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
+#include "actor/state/peer_state.h"
+#include "actor/state/slot.h"
 #include "actor/state/state.h"
 
 /* ---- keys --------------------------------------------------------------- */

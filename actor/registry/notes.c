@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/lifecycle/slot.h"
 #include "actor/mailbox/mailbox.h"
+#include "actor/state/slot.h"
 #include "base/text/utf8.h"
 
 #define LEVELS 3

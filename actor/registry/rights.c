@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/rights.h"
+#include "actor/state/slot.h"
 
 #define SENDERS        (HTI_MAY_NAMED | HTI_MAY_ASK)
 #define FEW            3 /* names and groups that are walked */

@@ -10,9 +10,9 @@
  * name gets its keys back. */
 #include <string.h>
 
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/route.h"
+#include "actor/state/slot.h"
 #include "actor/state/state.h"
 #include "base/report/invalid.h"
 

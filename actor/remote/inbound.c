@@ -5,7 +5,7 @@
 
 #include "actor/call/call.h"
 #include "actor/call/shed.h"
-#include "actor/lifecycle/relation.h"
+#include "actor/event/relation.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
 #include "actor/trace/trace.h"

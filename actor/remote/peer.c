@@ -5,10 +5,10 @@
  * node is down. */
 #include "actor/call/call.h"
 #include "actor/call/cancel.h"
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/relation.h"
+#include "actor/event/relation.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
+#include "actor/run/lifecycle.h"
 
 /* ---- signals ------------------------------------------------------------ */
 

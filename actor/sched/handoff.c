@@ -384,7 +384,7 @@ static void note_slow(struct hti_sched_thread *w)
 }
 
 /* Whether the thread was in a callback at both looks, with only a few in
- * between, and could stay with their actor: see stay() in mailbox/turn.c. */
+ * between, and could stay with their actor: see stay() in run/turn.c. */
 static bool
 has_slow_actor(struct hti_sched_thread *w, uint32_t word, uint64_t now_ns)
 {

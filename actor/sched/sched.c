@@ -18,12 +18,12 @@
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/event/timer.h"
+#include "actor/run/poll.h"
 #include "actor/sched/fiber.h"
-#include "actor/sched/poll.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/slice.h"
 #include "actor/sched/steal.h"
-#include "actor/sched/timer.h"
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define TAKE_SCAN  64 /* how far hti_queue_take() searches a run queue */

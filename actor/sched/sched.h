@@ -8,7 +8,7 @@
 #ifndef HTI_ACTOR_SCHED_SCHED_H
 #define HTI_ACTOR_SCHED_SCHED_H
 
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "actor/state/state.h"
 
 /* ---- this thread -------------------------------------------------------- */

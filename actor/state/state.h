@@ -105,7 +105,7 @@ struct hti_thief {
     uint64_t seen_turns[HTI_SCHEDS_MAX];
 };
 
-/* What was waiting when a poll began: see sched/poll.h. */
+/* What was waiting when a poll began: see run/poll.h. */
 struct hti_poll {
     enum { HTI_POLL_NONE, HTI_POLL_BEGINS, HTI_POLL_CATCHES_UP } phase;
     bool is_uncounted; /* Too many actors were queued, so all may run. */
@@ -167,10 +167,10 @@ struct hti_sched {
     uint32_t tickets, admitted;
 
     _Atomic uint64_t handled, steals, timers;
-    uint32_t timer_number; /* for the id of the next timer; see sched/timer.c */
+    uint32_t timer_number; /* for the id of the next timer; see event/timer.c */
     struct hti_poll poll;
 
-    /* The slots and actors of this scheduler's threads: see lifecycle/slot.c.
+    /* The slots and actors of this scheduler's threads: see state/slot.c.
      */
     _Alignas(128) struct hti_spin slots_lock;
     _Atomic(ht_actor *) free_slots; /* written under slots_lock */
@@ -203,7 +203,7 @@ enum hti_lifecycle {
     HTI_LIFECYCLE_ALIVE,
     HTI_LIFECYCLE_ENDING, /* no longer addressable; terminate runs */
     /* Its terminate has run, but what it owns has not ended yet: see
-     * lifecycle/exit.c.  self_pid is 0, so that all items are bounced. */
+     * run/exit.c.  self_pid is 0, so that all items are bounced. */
     HTI_LIFECYCLE_LINGERING,
 };
 
@@ -251,7 +251,7 @@ enum hti_role {
 /* Each of these requests ends the actor. */
 #define HTI_CONTROL_ENDS                                                       \
     (HTI_CONTROL_STOP | HTI_CONTROL_KILL | HTI_CONTROL_DRAIN)
-/* The runner notes in these how far a drain has come: see lifecycle/exit.c. */
+/* The runner notes in these how far a drain has come: see run/exit.c. */
 #define HTI_CONTROL_MARK_SENT 16u
 #define HTI_CONTROL_MARK_SEEN 32u
 /* The next three do not end the actor.  The runner clears them. */
@@ -383,7 +383,7 @@ struct ht_actor {
     /* A cast uses nothing from here on, which begins another cache line. */
     union {
         struct hti_spawn_wait *spawn_wait; /* only before init */
-        struct hti_kind_birth *birth; /* see lifecycle/birth.h; may be NULL */
+        struct hti_kind_birth *birth;      /* see state/birth.h; may be NULL */
     };
     uint64_t parent; /* the pid that it was linked to by its spawn, or 0 */
     _Atomic(const struct ProtobufCService *) service; /* behavior's */

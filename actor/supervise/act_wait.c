@@ -3,8 +3,8 @@
  * actor while its caller waits. */
 #include <hardtack/wait.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/sched/wait.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/wait.h"
 
 struct act {
     ht_err (*body)(ht_actor *self, void *arg);

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/birth.h"
+#include "actor/state/slot.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/backoff.h"

@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "actor/lifecycle/peer_state.h"
 #include "actor/registry/directory.h"
+#include "actor/state/peer_state.h"
 #include "actor/supervise/kind.h"
 #include "base/data/table.h"
 

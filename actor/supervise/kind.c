@@ -18,13 +18,13 @@
 #include <string.h>
 
 #include "actor/call/call.h"
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/relation.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/event/relation.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/birth.h"
+#include "actor/state/slot.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/bytes.h"
 #include "base/data/table.h"

@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/stop_pace.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/stop_pace.h"
 #include "actor/state/state.h"
 #include "actor/supervise/deputy.h"
 

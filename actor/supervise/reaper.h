@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* reaper.h - a reaper is an actor that stops the children of a supervisor that
  * has ended.  It stops them from the last to the first, in batches if time is
- * short (lifecycle/stop_pace.h), and gives each its shutdown time.  The actor
- * that starts a reaper owns it (lifecycle/exit.c), so the end of that actor is
+ * short (run/stop_pace.h), and gives each its shutdown time.  The actor
+ * that starts a reaper owns it (run/exit.c), so the end of that actor is
  * reported only after the last child's.
  *
  * Thread: start it from a callback.  Lifetime: until the last child has

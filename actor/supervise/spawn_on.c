@@ -11,9 +11,9 @@
 #include <string.h>
 
 #include "actor/call/call.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/route.h"
+#include "actor/state/slot.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/bytes.h"

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "actor/call/call.h"
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/state/birth.h"
+#include "actor/state/slot.h"
 
 #define POLL_MS 1
 

@@ -27,10 +27,10 @@
 #include <sys/queue.h>
 
 #include "actor/call/call.h"
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/relation.h"
+#include "actor/event/relation.h"
+#include "actor/event/timer.h"
 #include "actor/registry/directory.h"
-#include "actor/sched/timer.h"
+#include "actor/run/lifecycle.h"
 #include "actor/supervise/deputy.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/reaper.h"

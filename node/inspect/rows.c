@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "actor/call/shed.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/sched/busy.h"
+#include "actor/state/slot.h"
 #include "actor/supervise/health.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/slot.h"
 #include "base/text/utf8.h"
 #include "cluster/state/rights.h"
 #include "node/inspect/rows.h"

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "actor/sched/poll.h"
+#include "actor/run/poll.h"
 #include "actor/sched/slice.h"
 #include "base/os/clock.h"
 #include "node/loop/threads.h"

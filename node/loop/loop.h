@@ -158,7 +158,7 @@ void hti_loop_fini(struct hti_loop *loop);
 bool hti_loop_serve(struct hti_loop *loop);
 /* Single-threaded mode: does one round.  If there is nothing to do, waits for
  * at most wait_ns.  With catches_up, further rounds finish what was waiting
- * (actor/sched/poll.h). */
+ * (actor/run/poll.h). */
 void hti_loop_poll(struct hti_loop *loop, uint64_t wait_ns, bool catches_up);
 
 /* ---- any thread --------------------------------------------------------- */

@@ -3,7 +3,7 @@
  *
  * The network code uses them for dialling, handshakes and the periodic work on
  * connections to other nodes.  The timers of actors are separate: see
- * actor/sched/timer.h.  Setting a timer allocates nothing, so it cannot fail.
+ * actor/event/timer.h.  Setting a timer allocates nothing, so it cannot fail.
  *
  * Thread: the loop's.  Lifetime: a timer is embedded in the struct that uses
  * it, and must be unset before that struct is freed. */

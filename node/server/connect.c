@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actor/sched/wait.h"
+#include "actor/run/wait.h"
 #include "base/report/invalid.h"
 #include "node/server/server.h"
 

@@ -14,7 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "actor/sched/wait.h"
+#include "actor/run/wait.h"
 #include "actor/state/state.h"
 #include "base/os/clock.h"
 #include "node/server/server.h"

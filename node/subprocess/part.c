@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actor/sched/wait.h"
+#include "actor/run/wait.h"
 #include "base/report/reserved.h"
 #include "base/report/setting.h"
 #include "node/config/file.h"

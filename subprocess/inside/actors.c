@@ -8,9 +8,9 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/slot.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/slot.h"
 #include "subprocess/inside/state.h"
 
 /* The values of ht_actor.exposure.  They change under the lock `exposing`. */

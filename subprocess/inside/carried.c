@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/mailbox/pause.h"
+#include "actor/run/lifecycle.h"
 #include "actor/sched/handoff.h"
+#include "actor/send/pause.h"
 #include "base/text/utf8.h"
 #include "subprocess/inside/state.h"
 

@@ -7,14 +7,14 @@
  *   restore.c   the new process
  *
  * Other threads only change an actor's stage and wake it.  Its filter
- * (actor/mailbox/filter.h) then has it do what the stage asks for.
+ * (actor/run/filter.h) then has it do what the stage asks for.
  *
  * hti_carriage.lock comes before all locks of the runtime, and no callback runs
  * while it is held. */
 #ifndef HTI_SUBPROCESS_INSIDE_CARRIED_H
 #define HTI_SUBPROCESS_INSIDE_CARRIED_H
 
-#include "actor/mailbox/filter.h"
+#include "actor/run/filter.h"
 #include "base/data/table.h"
 #include "subprocess/inside/carry.h"
 #include "subprocess/wire/carry.h"

@@ -4,7 +4,7 @@
  *
  * The parent has checked the sender's rights, and has counted each message
  * against its target's mailbox.  So nothing is refused here. */
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/run/lifecycle.h"
 #include "subprocess/inside/state.h"
 
 /* ---- messages ----------------------------------------------------------- */

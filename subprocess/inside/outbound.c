@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/ask/proxy.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "subprocess/inside/state.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/service_codec.h"

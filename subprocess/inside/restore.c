@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/sched/fd_watch.h"
-#include "actor/sched/timer.h"
+#include "actor/event/fd_watch.h"
+#include "actor/event/timer.h"
+#include "actor/run/lifecycle.h"
 #include "actor/supervise/kind.h"
 #include "base/text/utf8.h"
 #include "subprocess/inside/state.h"

@@ -8,11 +8,11 @@
  * later.  If it ended, its supervisor would start it again. */
 #include <stdlib.h>
 
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/event/fd_watch.h"
+#include "actor/event/timer.h"
 #include "actor/registry/guests.h"
-#include "actor/sched/fd_watch.h"
-#include "actor/sched/timer.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/birth.h"
 #include "actor/supervise/deputy.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"

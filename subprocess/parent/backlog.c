@@ -12,7 +12,7 @@
  * record however they are addressed, and other senders are not held up. */
 #include <stdlib.h>
 
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "subprocess/parent/state.h"
 
 /* Casts are dropped while all backlogs of a process have more than this. */

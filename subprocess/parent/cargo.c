@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/slot.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
 #include "subprocess/parent/state.h"

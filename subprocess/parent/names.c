@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "actor/supervise/kind_wire.h"
 #include "subprocess/parent/state.h"
 

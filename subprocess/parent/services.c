@@ -7,7 +7,7 @@
  * any thread may read an actor's service without a lock. */
 #include <stdlib.h>
 
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "subprocess/parent/state.h"
 #include "typed/describe.h"
 

@@ -10,8 +10,8 @@
  * its real backlog, and the subprocess never has to refuse a message. */
 #include <stdlib.h>
 
-#include "actor/lifecycle/lifecycle.h"
-#include "actor/mailbox/put.h"
+#include "actor/run/lifecycle.h"
+#include "actor/send/put.h"
 #include "actor/trace/trace.h"
 #include "subprocess/parent/state.h"
 

@@ -5,7 +5,7 @@
 #define TESTS_ACTOR_REMOTE_PEER_H
 
 #include "actor/call/call.h"
-#include "actor/lifecycle/relation.h"
+#include "actor/event/relation.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"

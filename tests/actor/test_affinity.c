@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Senders that follow their receiver.  The test turns two schedulers itself,
  * and says how long a message takes. */
-#include "actor/lifecycle/slot.h"
 #include "actor/sched/slice.h"
+#include "actor/state/slot.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rounds of ht_node_poll() finish what was waiting, and little else.  Each
  * callback moves the test's clock. */
-#include "actor/sched/poll.h"
+#include "actor/run/poll.h"
 #include "actor/sched/slice.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 
 #include "actor/mailbox/mailbox.h"
-#include "actor/sched/blocking.h"
+#include "actor/run/blocking.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 

@@ -2,8 +2,8 @@
 /* Whether a cast of a peer is let in, while names, groups and rules change: by
  * the words that are kept, against hti_may() over all that the actor is called.
  */
-#include "actor/lifecycle/slot.h"
 #include "actor/registry/rights.h"
+#include "actor/state/slot.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 

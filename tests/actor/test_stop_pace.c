@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A tree that must stop by a deadline keeps its order if it can, and otherwise
  * stops in batches.  Its leaves take their time on the test's clock. */
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/run/lifecycle.h"
 #include "actor/runtime.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"

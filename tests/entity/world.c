@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <hardtack/metrics.h>
 
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "sim/cluster.h"
 
 #define STEP_MS 4

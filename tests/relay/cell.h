@@ -10,7 +10,7 @@
 #include <hardtack/kind.h>
 #include <hardtack/layer.h>
 
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "subprocess/inside/carry.h"
 #include "tests/relay/scene.h"
 

@@ -3,7 +3,7 @@
 #include "tests/relay/scene.h"
 
 #include "actor/call/call.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 
 struct scene scene;
 

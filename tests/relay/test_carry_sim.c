@@ -17,7 +17,7 @@
  * of runs. */
 #include <limits.h>
 
-#include "actor/lifecycle/birth.h"
+#include "actor/state/birth.h"
 #include "tests/lib/splitmix.h"
 #include "tests/relay/cell.h"
 

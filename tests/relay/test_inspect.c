@@ -2,7 +2,7 @@
 /* test_inspect.c - inspections of a subprocess that is stalled, that crashes,
  * or that is of an older release. */
 #include "actor/inspect/inspect.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "node/admin/admin.h"
 #include "proto/admin/inspect.pb-c.h"
 #include "tests/relay/scene.h"

@@ -3,8 +3,8 @@
  * spawns, and the place of b offers the kind, wherever the two are. */
 #include <hardtack/layer.h>
 
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/birth.h"
 #include "actor/state/state.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/bytes.h"

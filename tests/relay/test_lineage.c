@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_lineage.c - what crashes, restarts and upgrades of a subprocess do to
  * its actors, their names and their callers, and what add-ons are told. */
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 #include "tests/relay/scene.h"
 
 static struct witness a, b, old, new;

@@ -7,7 +7,7 @@
 
 #include "actor/inspect/inspect.h"
 #include "actor/inspect/serve.h"
-#include "actor/lifecycle/slot.h"
+#include "actor/state/slot.h"
 
 static ht_sim *sim;
 static ht_node *node; /* n0, which has the actors */

@@ -12,7 +12,7 @@
 #include <hardtack/postgres.h>
 #endif
 
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/run/lifecycle.h"
 #include "base/os/thread.h"
 #include "base/report/setting.h"
 #include "node/admin/admin.h"

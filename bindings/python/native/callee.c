@@ -12,8 +12,8 @@
 
 #include "actor/call/shed.h"
 #include "actor/inspect/inspect.h"
-#include "actor/lifecycle/birth.h"
-#include "actor/lifecycle/lifecycle.h"
+#include "actor/run/lifecycle.h"
+#include "actor/state/birth.h"
 #include "base/os/clock.h"
 #include "proto/pb.h"
 #include "typed/service_codec.h"

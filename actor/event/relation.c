@@ -1,0 +1,822 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relation.c - records which actor (the watcher) watches which other actor (the
+ * target), and notifies the watcher when the target ends.  There is one record
+ * for each Erlang-style monitor or link, and for each request of
+ * ht_notify_writable().
+ *
+ * A record has two ends: ends[0] is the watcher, and ends[1] the target.  Each
+ * end is in the list of its actor, or in a hash bucket if that actor lives on
+ * another node.  A hash table also finds the record by its key.  After the
+ * notification is sent, the record stays in the watcher's list and in that
+ * table until the watcher handles it, so that ht_demonitor() and ht_unlink()
+ * can still cancel it.  Notifications are collected while node->lock is held,
+ * and sent after it is released. */
+#include "actor/event/relation.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/run/lifecycle.h"
+#include "actor/run/wait.h"
+#include "actor/state/birth.h"
+#include "actor/state/peer_state.h"
+#include "base/text/utf8.h"
+
+#define FATAL_TEXT_SIZE 256
+#define BUCKETS_MIN     1024
+/* Monitors and links that all peers, and one peer, may have here. */
+#define REMOTE_MADE_MAX   (1u << 20)
+#define REMOTE_MADE_SHARE (REMOTE_MADE_MAX / 4)
+
+static uint64_t mix(uint64_t x)
+{
+    x ^= x >> 31;
+    x *= UINT64_C(0x9e3779b97f4a7c15);
+    x ^= x >> 29;
+    return x;
+}
+
+static uint64_t hash_ref(const ht_node *node, ht_ref ref)
+{
+    return mix(mix(ref.node ^ node->hash_key) + ref.pid);
+}
+
+static struct hti_relation_list *bucket_of(ht_node *node, ht_ref remote)
+{
+    return &node->remote_ends[hash_ref(node, remote) &
+                              (node->relation_buckets - 1)];
+}
+
+/* The waits for an actor of another node, or with pid 0 for the link, are apart
+ * from its monitors, which may be many. */
+static struct hti_relation_list *waits_for(ht_node *node, ht_ref remote)
+{
+    return bucket_of(node, (ht_ref){remote.node, ~remote.pid});
+}
+
+/* The list that an end is in.  The waits for an actor here are in its bucket,
+ * also apart from its monitors. */
+static struct hti_relation_list *list_of(ht_node *node,
+                                         const struct hti_relation_end *end)
+{
+    ht_ref ref = end->ref;
+
+    if (hti_is_local(node, ref)) {
+        return end->relation->kind == HTI_RELATION_WRITABLE &&
+                       end == &end->relation->ends[1]
+                   ? bucket_of(node, ref)
+                   : &hti_slot_of(node, ref.pid)->relations;
+    }
+    if (end->relation->kind == HTI_RELATION_WRITABLE &&
+        end == &end->relation->ends[1]) {
+        ref.pid = end->relation->held ? ref.pid : 0;
+        return waits_for(node, ref);
+    }
+    return bucket_of(node, ref);
+}
+
+static struct hti_relation_keys *
+bucket_of_key(ht_node *node, const struct hti_relation_key *key)
+{
+    uint64_t h = hash_ref(node, key->watcher);
+    uint64_t mask = node->relation_buckets - 1;
+
+    /* A peer could use one id for many targets. */
+    if (key->kind == HTI_RELATION_MONITOR &&
+        !hti_is_local(node, key->watcher)) {
+        h = mix(h + key->target.pid);
+    }
+    /* Our monitor is found without its target, a link from both sides. Monitors
+     * with consecutive ids get consecutive buckets: they do not collide, and
+     * each collision is a cache miss. */
+    h = key->kind == HTI_RELATION_MONITOR
+            ? mix(mix(h + (key->id & ~mask))) + key->id
+            : mix(h + hash_ref(node, key->target));
+    return &node->by_key[h & mask];
+}
+
+static void enter_key(ht_node *node, struct hti_relation *r)
+{
+    const struct hti_relation_key key = {r->kind, r->ends[0].ref,
+                                         r->ends[1].ref, r->id};
+
+    LIST_INSERT_HEAD(bucket_of_key(node, &key), r, by_key);
+    r->keyed = true;
+}
+
+/* ---- tables ------------------------------------------------------------- */
+
+ht_err hti_relations_new(ht_node *node)
+{
+    node->relation_buckets = BUCKETS_MIN;
+    node->remote_ends = calloc(BUCKETS_MIN, sizeof(*node->remote_ends));
+    node->by_key = calloc(BUCKETS_MIN, sizeof(*node->by_key));
+    return node->remote_ends != NULL && node->by_key != NULL ? HT_OK
+                                                             : HT_ENOMEM;
+}
+
+void hti_relations_free(ht_node *node)
+{
+    free(node->remote_ends);
+    free(node->by_key);
+}
+
+/* Without memory the lists get longer. */
+static void grow(ht_node *node)
+{
+    size_t count = node->relation_buckets;
+    struct hti_relation_list *ends = node->remote_ends;
+    struct hti_relation_keys *keys = node->by_key;
+    struct hti_relation_list *new_ends = calloc(2 * count, sizeof(*ends));
+    struct hti_relation_keys *new_keys = calloc(2 * count, sizeof(*keys));
+
+    if (new_ends == NULL || new_keys == NULL) {
+        free(new_ends);
+        free(new_keys);
+        return;
+    }
+    node->remote_ends = new_ends;
+    node->by_key = new_keys;
+    node->relation_buckets = 2 * count;
+    for (size_t i = 0; i < count; i++) {
+        struct hti_relation_end *end;
+        struct hti_relation *r;
+
+        while ((end = LIST_FIRST(&ends[i])) != NULL) {
+            LIST_REMOVE(end, entry);
+            LIST_INSERT_HEAD(list_of(node, end), end, entry);
+        }
+        while ((r = LIST_FIRST(&keys[i])) != NULL) {
+            LIST_REMOVE(r, by_key);
+            enter_key(node, r);
+        }
+    }
+    free(ends);
+    free(keys);
+}
+
+/* ---- records ------------------------------------------------------------ */
+
+struct hti_relation *hti_relation_new(ht_node *node,
+                                      const struct hti_relation_key *key)
+{
+    ht_ref far = hti_is_local(node, key->watcher) ? key->target : key->watcher;
+    struct hti_relation *r = hti_zalloc(sizeof(*r));
+
+    if (r == NULL ||
+        (!hti_is_local(node, far) &&
+         (r->peer_state = hti_peer_state_get(node, far.node)) == NULL)) {
+        hti_free(r);
+        return NULL;
+    }
+    r->item.kind = HTI_ITEM_SIGNAL;
+    r->kind = key->kind;
+    r->id = key->id;
+    r->ends[0].ref = key->watcher;
+    r->ends[1].ref = key->target;
+    r->ends[0].relation = r->ends[1].relation = r;
+    return r;
+}
+
+bool hti_relation_charge(ht_node *node, struct hti_relation *r)
+{
+    size_t all =
+        atomic_fetch_add_explicit(&node->remote_made, 1, memory_order_relaxed);
+    size_t own = atomic_fetch_add_explicit(&r->peer_state->made, 1,
+                                           memory_order_relaxed);
+
+    r->charged = true;
+    return all < REMOTE_MADE_MAX && own < REMOTE_MADE_SHARE;
+}
+
+void hti_relation_free(ht_node *node, struct hti_relation *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    assert(!r->ends[0].listed && !r->ends[1].listed && !r->keyed);
+    if (r->counted) {
+        atomic_fetch_sub_explicit(&node->relations, 1, memory_order_relaxed);
+    }
+    if (r->charged) {
+        atomic_fetch_sub_explicit(&node->remote_made, 1, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&r->peer_state->made, 1,
+                                  memory_order_relaxed);
+    }
+    if (r->text != NULL) {
+        hti_buf_unref(r->text);
+    }
+    hti_free(r);
+}
+
+static void list_end(ht_node *node, struct hti_relation_end *end)
+{
+    LIST_INSERT_HEAD(list_of(node, end), end, entry);
+    end->listed = true;
+}
+
+static void unlist_end(struct hti_relation_end *end)
+{
+    if (end->listed) {
+        LIST_REMOVE(end, entry);
+        end->listed = false;
+    }
+}
+
+/* The end that is on another node, if one is. */
+static unsigned far_end(const ht_node *node, const struct hti_relation *r)
+{
+    return hti_is_local(node, r->ends[0].ref) ? 1 : 0;
+}
+
+static void enter_peer(struct hti_relation *r)
+{
+    if (r->peer_state != NULL) {
+        LIST_INSERT_HEAD(&r->peer_state->relations, r, by_peer);
+        r->of_peer = true;
+    }
+}
+
+void hti_relation_attach(ht_node *node, struct hti_relation *r)
+{
+    r->counted = true;
+    if (atomic_fetch_add_explicit(&node->relations, 1, memory_order_relaxed) >=
+        node->relation_buckets) {
+        grow(node);
+    }
+    enter_key(node, r);
+    enter_peer(r);
+    if (!hti_relation_is_of_wait(r->kind, r->id)) {
+        list_end(node, &r->ends[0]);
+    }
+    /* If it has fired already, the target has ended. */
+    if (!r->fired) {
+        list_end(node, &r->ends[1]);
+        if (r->kind == HTI_RELATION_WRITABLE &&
+            hti_is_local(node, r->ends[1].ref)) {
+            atomic_store(&hti_slot_of(node, r->ends[1].ref.pid)->waiters, true);
+        }
+    }
+}
+
+void hti_relation_hold(ht_node *node, const struct hti_relation_key *key)
+{
+    struct hti_relation *r;
+
+    pthread_mutex_lock(&node->lock);
+    r = hti_relation_find(node, key);
+    if (r != NULL && !r->fired) {
+        unlist_end(&r->ends[1]);
+        r->held = true;
+        list_end(node, &r->ends[1]);
+    }
+    pthread_mutex_unlock(&node->lock);
+}
+
+static void detach(struct hti_relation *r)
+{
+    unlist_end(&r->ends[0]);
+    unlist_end(&r->ends[1]);
+    if (r->keyed) {
+        LIST_REMOVE(r, by_key);
+        r->keyed = false;
+    }
+    if (r->of_peer) {
+        LIST_REMOVE(r, by_peer);
+        r->of_peer = false;
+    }
+}
+
+static bool is_between(const struct hti_relation *r, ht_ref a, ht_ref b)
+{
+    return ht_ref_equal(r->ends[0].ref, a) && ht_ref_equal(r->ends[1].ref, b);
+}
+
+struct hti_relation *hti_relation_find(ht_node *node,
+                                       const struct hti_relation_key *key)
+{
+    bool by_id =
+        key->kind == HTI_RELATION_MONITOR && ht_ref_is_none(key->target);
+    struct hti_relation *r;
+
+    LIST_FOREACH (r, bucket_of_key(node, key), by_key) {
+        if (r->kind != key->kind || r->id != key->id) {
+            continue;
+        }
+        if (is_between(r, key->watcher, key->target) ||
+            (by_id && ht_ref_equal(r->ends[0].ref, key->watcher)) ||
+            (key->kind == HTI_RELATION_LINK &&
+             is_between(r, key->target, key->watcher))) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+/* Tell the other end's node that there is no monitor or link any more. */
+static void tell_removed(ht_node *node, const struct hti_relation *r)
+{
+    bool out = hti_is_local(node, r->ends[0].ref);
+    ht_ref near = r->ends[out ? 0 : 1].ref;
+    ht_ref far = r->ends[out ? 1 : 0].ref;
+    struct hti_signal signal = {.kind = HTI_SIGNAL_UNLINK,
+                                .from = near.pid,
+                                .to = far.pid,
+                                .id = r->id};
+
+    if (r->kind == HTI_RELATION_MONITOR) {
+        signal.kind = HTI_SIGNAL_DEMONITOR;
+    }
+    if (!hti_is_local(node, far) && r->kind != HTI_RELATION_WRITABLE &&
+        (out || r->kind == HTI_RELATION_LINK)) {
+        (void)node->remote->signal(node->remote_arg, far.node, &signal);
+    }
+}
+
+void hti_relation_tell_kin(ht_node *node,
+                           const struct hti_relation_key *key,
+                           bool linked)
+{
+    const struct hti_parent_ops *ops = hti_parent_ops_of(node);
+
+    if (ops != NULL && key->kind == HTI_RELATION_LINK &&
+        hti_is_local(node, key->target) &&
+        hti_pid_process(key->target.pid) != 0) {
+        ops->linked(node->parent_arg, key->watcher, key->target.pid, linked);
+    }
+}
+
+bool hti_relation_remove(ht_node *node,
+                         const struct hti_relation_key *key,
+                         bool tell)
+{
+    struct hti_relation *r;
+    bool fired = false;
+
+    pthread_mutex_lock(&node->lock);
+    r = hti_relation_find(node, key);
+    if (r != NULL) {
+        detach(r);
+        r->cancelled = true;
+        fired = r->fired;
+    }
+    pthread_mutex_unlock(&node->lock);
+    /* One that has fired is freed when it arrives. */
+    if (r != NULL && !fired) {
+        hti_relation_tell_kin(node, key, false);
+        if (tell) {
+            tell_removed(node, r);
+        }
+        hti_relation_free(node, r);
+    }
+    return r != NULL;
+}
+
+/* ---- ends --------------------------------------------------------------- */
+
+static const char *text_of(const struct hti_relation *r)
+{
+    return r->text != NULL ? (const char *)r->text->data : "";
+}
+
+void hti_relation_fire(struct hti_relation *r, ht_exit_kind why)
+{
+    r->fired = true;
+    r->from = r->ends[1].ref;
+    r->why = why;
+}
+
+struct hti_relation_batch hti_relations_lock(ht_node *node, const ht_exit *why)
+{
+    pthread_mutex_lock(&node->lock);
+    return (struct hti_relation_batch){.node = node, .why = why};
+}
+
+/* Returns a reference to the batch's copy of the exit reason.  Returns NULL if
+ * the reason is empty or memory is short. */
+static struct hti_buf *reason(struct hti_relation_batch *batch)
+{
+    size_t size = strlen(batch->why->text) + 1;
+
+    if (size == 1) {
+        return NULL;
+    }
+    if (batch->text == NULL) {
+        batch->text = hti_buf_new(size);
+        if (batch->text == NULL) {
+            return NULL;
+        }
+        memcpy(batch->text->data, batch->why->text, size);
+    }
+    return hti_buf_ref(batch->text);
+}
+
+void hti_relation_sever(struct hti_relation_batch *batch,
+                        struct hti_relation *r,
+                        unsigned gone)
+{
+    ht_node *node = batch->node;
+
+    unlist_end(&r->ends[gone]);
+    if (r->fired) {
+        if (gone == 0) { /* it is freed when it is bounced */
+            detach(r);
+            r->cancelled = true;
+        }
+        return;
+    }
+    if (r->kind != HTI_RELATION_LINK && gone == 0) {
+        detach(r);
+        r->next = batch->dropped;
+        batch->dropped = r;
+        return;
+    }
+    if (gone == 0) {
+        ht_ref survivor = r->ends[1].ref;
+
+        unlist_end(&r->ends[1]);
+        r->ends[1].ref = r->ends[0].ref;
+        r->ends[0].ref = survivor;
+        list_end(node, &r->ends[0]);
+    }
+    hti_relation_fire(r, r->is_late ? HT_EXIT_NOPROC : batch->why->kind);
+    r->text = r->is_late ? NULL : reason(batch);
+    if (!hti_is_local(node, r->ends[0].ref) ||
+        hti_relation_is_of_wait(r->kind, r->id)) {
+        detach(r);
+    }
+    r->next = batch->fired;
+    batch->fired = r;
+}
+
+static void tell_fired(ht_node *node, struct hti_relation *r)
+{
+    uint64_t watcher = r->ends[0].ref.node;
+    struct hti_signal signal = {.kind = r->kind == HTI_RELATION_LINK
+                                            ? HTI_SIGNAL_EXIT
+                                            : HTI_SIGNAL_DOWN,
+                                .from = r->from.pid,
+                                .to = r->ends[0].ref.pid,
+                                .id = r->id,
+                                .why = {r->why, text_of(r)}};
+
+    /* An owner that lingers takes no items, so the post would not wake it. */
+    if (r->owns) {
+        hti_actor_wake(hti_slot_of(node, signal.to));
+    }
+    if (hti_relation_is_of_wait(r->kind, r->id)) {
+        hti_wait_signal((struct hti_wait *)(uintptr_t)r->id);
+    } else if (hti_is_local(node, r->ends[0].ref)) {
+        if (hti_post(node, signal.to, &r->item) != HT_OK) {
+            hti_relation_bounce(node, r);
+        }
+        return;
+    } else if (r->kind == HTI_RELATION_WRITABLE) {
+        node->remote->writable(node->remote_arg, watcher, r->from.pid,
+                               r->above);
+    } else {
+        (void)node->remote->signal(node->remote_arg, watcher, &signal);
+    }
+    hti_relation_free(node, r);
+}
+
+void hti_relations_unlock(struct hti_relation_batch *batch)
+{
+    ht_node *node = batch->node;
+    struct hti_relation *r;
+
+    pthread_mutex_unlock(&node->lock);
+    while ((r = batch->fired) != NULL) {
+        batch->fired = r->next;
+        tell_fired(node, r);
+    }
+    while ((r = batch->dropped) != NULL) {
+        batch->dropped = r->next;
+        tell_removed(node, r);
+        hti_relation_free(node, r);
+    }
+    if (batch->text != NULL) {
+        hti_buf_unref(batch->text);
+    }
+}
+
+void hti_relations_sever_actor(struct hti_relation_batch *batch, ht_ref remote)
+{
+    struct hti_relation_end *end, *next;
+
+    for (end = LIST_FIRST(bucket_of(batch->node, remote)); end != NULL;
+         end = next) {
+        struct hti_relation *r = end->relation;
+
+        next = LIST_NEXT(end, entry);
+        if (ht_ref_equal(end->ref, remote)) {
+            /* Severing r may also unlink its other end, so skip that. */
+            if (next != NULL && next->relation == r) {
+                next = LIST_NEXT(next, entry);
+            }
+            hti_relation_sever(batch, r, end == &r->ends[0] ? 0 : 1);
+        }
+    }
+}
+
+void hti_relations_sever_node(struct hti_relation_batch *batch, uint64_t peer)
+{
+    struct hti_peer_state *peer_state = hti_peer_state_find(batch->node, peer);
+    struct hti_relation *r, *next;
+
+    for (r = peer_state != NULL ? LIST_FIRST(&peer_state->relations) : NULL;
+         r != NULL; r = next) {
+        unsigned far = far_end(batch->node, r);
+
+        next = LIST_NEXT(r, by_peer);
+        if (r->ends[far].ref.node == peer && !r->fired) {
+            hti_relation_sever(batch, r, far);
+        }
+    }
+}
+
+void hti_relations_sever_waits(struct hti_relation_batch *batch, ht_ref ref)
+{
+    struct hti_relation_end *end, *next;
+
+    for (end = LIST_FIRST(waits_for(batch->node, ref)); end != NULL;
+         end = next) {
+        struct hti_relation *r = end->relation;
+
+        next = LIST_NEXT(end, entry);
+        if (r->kind == HTI_RELATION_WRITABLE && end == &r->ends[1] &&
+            end->ref.node == ref.node &&
+            (r->held ? end->ref.pid : 0) == ref.pid) {
+            hti_relation_sever(batch, r, 1);
+        }
+    }
+}
+
+void hti_relation_end(ht_node *node,
+                      const struct hti_relation_key *key,
+                      const ht_exit *why)
+{
+    struct hti_relation_batch batch = hti_relations_lock(node, why);
+    struct hti_relation *r = hti_relation_find(node, key);
+
+    if (r != NULL) {
+        hti_relation_sever(&batch, r,
+                           ht_ref_equal(r->ends[0].ref, key->watcher) ? 1 : 0);
+    }
+    hti_relations_unlock(&batch);
+}
+
+static void sever_waiters(struct hti_relation_batch *batch, ht_actor *a)
+{
+    if (atomic_exchange(&a->waiters, false)) {
+        hti_relations_sever_actor(batch, ht_self(a));
+    }
+}
+
+size_t
+hti_relation_list_owned(const ht_actor *owner, uint64_t *ret_pids, size_t max)
+{
+    const struct hti_relation_end *end;
+    size_t count = 0;
+
+    if ((owner->traits & HTI_TRAIT_OWNS) == 0) {
+        return 0;
+    }
+    pthread_mutex_lock(&owner->node->lock);
+    for (end = LIST_FIRST(&owner->relations); end != NULL && count < max;
+         end = LIST_NEXT(end, entry)) {
+        const struct hti_relation *r = end->relation;
+
+        if (r->owns && !r->fired && end == &r->ends[0]) {
+            if (ret_pids != NULL) {
+                ret_pids[count] = r->ends[1].ref.pid;
+            }
+            count++;
+        }
+    }
+    pthread_mutex_unlock(&owner->node->lock);
+    return count;
+}
+
+uint64_t hti_relation_owned(const ht_actor *owner)
+{
+    uint64_t pid = 0;
+
+    (void)hti_relation_list_owned(owner, &pid, 1);
+    return pid;
+}
+
+void hti_relation_own_silently(ht_actor *self,
+                               const struct hti_relation_key *key)
+{
+    struct hti_relation *r;
+
+    pthread_mutex_lock(&self->node->lock);
+    r = hti_relation_find(self->node, key);
+    if (r != NULL) {
+        r->owns = r->one_way = true;
+        self->traits |= HTI_TRAIT_OWNS;
+    }
+    pthread_mutex_unlock(&self->node->lock);
+}
+
+void hti_relation_end_all(ht_actor *a, const ht_exit *why)
+{
+    struct hti_relation_batch batch;
+    struct hti_relation_end *end;
+
+    if (!atomic_load(&a->tied)) {
+        return;
+    }
+    batch = hti_relations_lock(a->node, why);
+    sever_waiters(&batch, a);
+    while ((end = LIST_FIRST(&a->relations)) != NULL) {
+        struct hti_relation *r = end->relation;
+
+        hti_relation_sever(&batch, r, end == &r->ends[0] ? 0 : 1);
+    }
+    hti_relations_unlock(&batch);
+}
+
+void hti_relation_full(ht_node *node,
+                       uint64_t peer,
+                       uint64_t pid,
+                       uint64_t bytes)
+{
+    const struct hti_relation_key key = {
+        HTI_RELATION_WRITABLE, {peer, 0}, {node->local_handle, pid}, 0};
+    struct hti_relation *r;
+    bool alive;
+
+    pthread_mutex_lock(&node->lock);
+    r = hti_relation_find(node, &key);
+    if (r != NULL) {
+        r->above += bytes;
+    }
+    pthread_mutex_unlock(&node->lock);
+    if (r != NULL) {
+        return;
+    }
+    r = hti_relation_new(node, &key);
+    /* Before the record can be seen, so that the node hears it first. */
+    node->remote->full(node->remote_arg, peer, pid);
+    pthread_mutex_lock(&node->lock);
+    alive = r != NULL && hti_actor_tie(node, pid);
+    if (alive) {
+        r->above = bytes;
+        hti_relation_attach(node, r);
+    }
+    pthread_mutex_unlock(&node->lock);
+    if (alive) {
+        /* The mailbox may have run empty since. */
+        hti_actor_wake(hti_slot_of(node, pid));
+    } else {
+        node->remote->writable(node->remote_arg, peer, pid, bytes);
+        hti_relation_free(node, r);
+    }
+}
+
+void hti_relation_check_writable(ht_actor *a)
+{
+    static const ht_exit why = {HT_EXIT_NORMAL, ""};
+    struct hti_relation_batch batch;
+
+    if (hti_is_half_full(a, atomic_load(&a->load))) {
+        return;
+    }
+    batch = hti_relations_lock(a->node, &why);
+    sever_waiters(&batch, a);
+    hti_relations_unlock(&batch);
+}
+
+/* ---- at the watcher ----------------------------------------------------- */
+
+/* Detaches a relation that has left the mailbox.  Returns whether the watcher
+ * is still to be notified. */
+static bool arrive(ht_node *node, struct hti_relation *r)
+{
+    bool cancelled;
+
+    pthread_mutex_lock(&node->lock);
+    detach(r);
+    cancelled = r->cancelled || r->one_way;
+    pthread_mutex_unlock(&node->lock);
+    return !cancelled;
+}
+
+void hti_relation_bounce(ht_node *node, struct hti_relation *r)
+{
+    (void)arrive(node, r);
+    hti_relation_free(node, r);
+}
+
+bool hti_relation_is_fatal(const ht_actor *self, const struct hti_relation *r)
+{
+    const struct hti_kind_birth *birth = self->birth;
+
+    if (r->kind != HTI_RELATION_LINK) {
+        return false;
+    }
+    return (!self->trap_exit && r->why != HT_EXIT_NORMAL &&
+            r->why != HT_EXIT_DRAINED) ||
+           (birth != NULL && birth->supervised &&
+            ht_ref_equal(r->from, birth->spawner));
+}
+
+/* Returns whether a linked actor has shut down because the process of self is
+ * ending. */
+static bool shares_fate(const ht_actor *self, const struct hti_relation *r)
+{
+    const ht_node *node = self->node;
+
+    return node->stopping || node->refusing ||
+           (hti_is_local(node, r->from) &&
+            hti_pid_process(r->from.pid) == hti_pid_process(self->self_pid) &&
+            strcmp(text_of(r), HTI_NODE_STOPS) == 0);
+}
+
+/* Returns the exit with which a fatal relation ends self, whose text may be in
+ * room.  A remote supervisor takes HT_EXIT_NOCONNECTION and HT_EXIT_SHUTDOWN
+ * for the end of its child's node.  So if a child ends with another actor, the
+ * first becomes a failure, and the second gets a mark. */
+static ht_exit fatal_exit(const ht_actor *self,
+                          const struct hti_relation *r,
+                          char room[FATAL_TEXT_SIZE])
+{
+    const struct hti_kind_birth *birth = self->birth;
+    ht_exit why = {r->why, text_of(r)};
+
+    if (birth == NULL || !birth->supervised ||
+        ht_ref_equal(r->from, birth->spawner)) {
+        return why;
+    }
+    if (why.kind == HT_EXIT_NOCONNECTION) {
+        why.kind = HT_EXIT_FAILED;
+    } else if (why.kind == HT_EXIT_SHUTDOWN && !shares_fate(self, r)) {
+        (void)hti_utf8_format(room, FATAL_TEXT_SIZE, HTI_LINKED_SHUTDOWN "%s",
+                              why.text);
+        why.text = room;
+    }
+    return why;
+}
+
+static HTI_RARE void end_with(ht_actor *self, const struct hti_relation *r)
+{
+    char room[FATAL_TEXT_SIZE];
+    const ht_exit why = fatal_exit(self, r, room);
+
+    hti_actor_end(self, &why);
+}
+
+static ht_err deliver(ht_actor *self, const struct hti_relation *r)
+{
+    const ht_exit why = {.kind = r->why, .text = text_of(r)};
+    ht_event event = {.kind = HT_EVENT_DOWN};
+
+    switch (r->kind) {
+    case HTI_RELATION_MONITOR:
+        event.u.down.monitor.id = r->id;
+        event.u.down.ref = r->from;
+        event.u.down.why = why;
+        break;
+    case HTI_RELATION_LINK:
+        if (hti_relation_is_fatal(self, r)) {
+            end_with(self, r);
+            return HT_OK;
+        }
+        if (!self->trap_exit) {
+            return HT_OK;
+        }
+        event.kind = HT_EVENT_EXIT;
+        event.u.exit.from = r->from;
+        event.u.exit.why = why;
+        break;
+    case HTI_RELATION_WRITABLE:
+        event.kind = HT_EVENT_WRITABLE;
+        event.u.writable.ref = r->from;
+        break;
+    }
+    return hti_actor_event(self, &event);
+}
+
+ht_err hti_relation_run(ht_actor *self, struct hti_relation *r)
+{
+    ht_err err = arrive(self->node, r) ? deliver(self, r) : HT_OK;
+
+    hti_relation_free(self->node, r);
+    return err;
+}
+
+void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *r)
+{
+    if (arrive(self->node, r)) {
+        char room[FATAL_TEXT_SIZE];
+        const ht_exit why = fatal_exit(self, r, room);
+
+        (void)hti_actor_control(self->node, self->self_pid,
+                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL, why.kind,
+                                why.text);
+    }
+    hti_relation_free(self->node, r);
+}

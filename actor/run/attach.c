@@ -1,0 +1,494 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* attach.c - implements the actors that belong to a thread of the program
+ * (attach.h).
+ *
+ * The attachment's lock decides who is the actor's runner.  A scheduler holds
+ * it for a whole turn, which is short.  The thread only sets `is_inside` under
+ * it, because it may stay inside for long, and a scheduler must not wait. */
+#include "actor/run/attach.h"
+
+#include <errno.h>
+#include <hardtack/wait.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "actor/call/call.h"
+#include "actor/event/relation.h"
+#include "actor/inspect/serve.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/wait.h"
+#include "base/os/clock.h"
+#include "base/report/invalid.h"
+
+struct hti_attachment {
+    struct ht_actor handle;
+    int fd;
+    unsigned epoch; /* the node's: see hti_rt_begin_epoch() */
+    long thread_id;
+    bool is_main; /* The thread is the first one of the process. */
+    /* It has the thread's deadlines and descriptors.  Unlike the actor's home,
+     * it does not change when the actor is stolen. */
+    struct hti_sched *sched;
+
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    _Atomic(ht_actor *) actor; /* NULL once it has ended */
+    bool is_inside;
+    bool is_woken; /* A turn has found the thread inside. */
+    bool is_readable;
+    bool is_detached; /* The thread is done with the attachment. */
+    /* This holds what the last receive has returned, once the actor has ended.
+     * Its event is the copy of hti_attachment_keep(). */
+    struct hti_inbox kept;
+
+    /* Only the thread uses these. */
+    struct hti_attachment *next;
+    struct hti_thread outer; /* its state before it has entered */
+    int cancel_state;
+};
+
+_Thread_local struct hti_attachment *hti_attachments;
+
+static pthread_once_t exit_once = PTHREAD_ONCE_INIT;
+static pthread_key_t exit_key;
+static int exit_key_error;
+
+static void attachment_free(struct hti_attachment *at)
+{
+    ht_msg_free(at->kept.received);
+    hti_inbox_release_event(&at->kept);
+    pthread_cond_destroy(&at->changed);
+    pthread_mutex_destroy(&at->lock);
+    close(at->fd);
+    free(at);
+}
+
+/* ---- while the thread is outside ---------------------------------------- */
+
+/* The lock must be held for all functions of this section. */
+static void set_readable(struct hti_attachment *at, bool on)
+{
+    if (on != at->is_readable) {
+        at->is_readable = on;
+        (void)(on ? eventfd_write(at->fd, 1)
+                  : eventfd_read(at->fd, &(eventfd_t){0}));
+    }
+}
+
+/* Lets the descriptor tell whether the thread has something to receive.  A new
+ * item counts too, until a turn has found that it is not for the program. */
+static void refresh(struct hti_attachment *at, ht_actor *a)
+{
+    set_readable(
+        at, (atomic_load(&a->control) & HTI_CONTROL_ENDS) != 0 ||
+                (hti_inbox_of(a)->pause == NULL && !hti_inbox_is_empty(a)));
+}
+
+/* The thread may still read what it has received, also after the node is freed.
+ * So that moves out of the slot. */
+static void part(struct hti_attachment *at, struct hti_inbox *in)
+{
+    at->kept.received = in->received;
+    at->kept.event_item = in->event_item;
+    at->kept.event_text = in->event_text;
+    if (in->event_item != NULL) {
+        hti_event_item_uncount(in->event_item);
+    }
+    in->received = NULL;
+    in->event_item = NULL;
+    in->event_text = NULL;
+    in->event.kind = 0;
+    in->attachment = NULL;
+    atomic_store(&at->actor, NULL);
+    set_readable(at, true);
+}
+
+static void serve(struct hti_attachment *at, ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+
+    /* The end removes the descriptors, which only their own loop may do.  The
+     * actor may have been queued elsewhere before the first was watched. */
+    if (a->watches != NULL) {
+        hti_set_home(a, at->sched->index);
+        if (hti_thread.sched != at->sched) {
+            in->idle = false;
+            return;
+        }
+    }
+    hti_actor_obey(a);
+    if (!a->has_inbox) {
+        part(at, in);
+        return;
+    }
+    hti_wait_handle_urgent(a);
+    refresh(at, a);
+    in->idle = !hti_inbox_has_new(a);
+}
+
+void hti_attachment_turn(struct hti_attachment *at)
+{
+    bool is_last;
+
+    pthread_mutex_lock(&at->lock);
+    if (at->is_inside) {
+        at->is_woken = true;
+        hti_inbox_of(at->actor)->idle = true;
+    } else {
+        serve(at, at->actor);
+    }
+    is_last = at->actor == NULL && at->is_detached;
+    pthread_cond_signal(&at->changed);
+    pthread_mutex_unlock(&at->lock);
+    if (is_last) {
+        attachment_free(at);
+    }
+}
+
+/* ---- entering and leaving ----------------------------------------------- */
+
+/* The handle is not read, because it may be another thread's, and be freed. */
+static struct hti_attachment **place_of(const ht_actor *handle)
+{
+    struct hti_attachment **place = &hti_attachments;
+
+    while (*place != NULL && &(*place)->handle != handle) {
+        place = &(*place)->next;
+    }
+    return place;
+}
+
+static bool is_alive(const struct hti_attachment *at)
+{
+    return at->epoch == hti_epoch && at->actor != NULL;
+}
+
+/* Returns the slot, or NULL if the actor has ended. */
+static ht_actor *go_inside(struct hti_attachment *at)
+{
+    ht_actor *a;
+
+    pthread_mutex_lock(&at->lock);
+    a = at->actor;
+    at->is_inside = a != NULL;
+    pthread_mutex_unlock(&at->lock);
+    if (a == NULL) {
+        return NULL;
+    }
+    /* A thread that is cancelled in a wait would stay inside for ever. */
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &at->cancel_state);
+    at->outer = hti_thread;
+    hti_thread.node = NULL;
+    hti_thread.lost = a->node;
+    hti_thread.sched = at->sched;
+    hti_thread.in_turn = false;
+    hti_thread.actor = a;
+    a->state = at->handle.state;
+    return a;
+}
+
+struct hti_entry hti_attachment_enter(const ht_actor *self,
+                                      const char *function)
+{
+    struct hti_attachment *at = *place_of(self);
+
+    if (at != NULL && !at->is_inside) {
+        return (struct hti_entry){is_alive(at) ? go_inside(at) : NULL, at};
+    }
+    if (at != NULL && at->actor == hti_thread.actor) {
+        return (struct hti_entry){hti_thread.actor, NULL};
+    }
+    if (self != NULL) {
+        ht_log_mistake(self->node, function,
+                       "only the actor's own callbacks, or the thread that has "
+                       "attached it, may pass it as self");
+    }
+    return (struct hti_entry){0};
+}
+
+static void tell_waiting_senders(ht_actor *a)
+{
+    if (atomic_load(&a->waiters)) {
+        hti_relation_check_writable(a);
+    }
+}
+
+/* Only a scheduler ends the actor.  If this thread did, the node could be freed
+ * before the thread has returned from the runtime. */
+void hti_attachment_leave(struct hti_attachment *at)
+{
+    ht_trace trace = hti_thread.trace;
+    int cancel_state = at->cancel_state;
+    ht_actor *a;
+
+    if (!at->is_inside) {
+        return;
+    }
+    a = at->actor;
+    /* What the thread does next need not be for the call that it has taken. */
+    a->serving = 0;
+    if (hti_inbox_of(a)->cancelled) {
+        (void)hti_actor_control(a->node, a->self_pid, HTI_CONTROL_STOP,
+                                HT_EXIT_DRAINED, "drained");
+    }
+    tell_waiting_senders(a);
+    pthread_mutex_lock(&at->lock);
+    refresh(at, a);
+    at->outer.trace = trace;
+    at->outer.user = hti_thread.user;
+    hti_thread = at->outer;
+    at->is_inside = false;
+    if (atomic_load(&a->control) != 0 || hti_inbox_has_new(a)) {
+        hti_actor_wake(a);
+    }
+    pthread_mutex_unlock(&at->lock);
+    (void)pthread_setcancelstate(cancel_state, &cancel_state);
+}
+
+ht_ref hti_attached_ref(const ht_node *node)
+{
+    const struct hti_attachment *at = hti_attachments;
+
+    while (at != NULL && (at->handle.node != node || !is_alive(at))) {
+        at = at->next;
+    }
+    return at != NULL ? ht_self(&at->handle) : (ht_ref){0};
+}
+
+ht_node *hti_rt_node_of_thread(void)
+{
+    const struct hti_attachment *at = hti_attachments;
+
+    if (hti_thread.actor != NULL) {
+        return hti_thread.actor->node;
+    }
+    return at != NULL && is_alive(at) ? at->handle.node : NULL;
+}
+
+ht_actor *hti_handle_of(ht_actor *a)
+{
+    struct hti_attachment *at = hti_inbox_of(a)->attachment;
+
+    return at != NULL ? &at->handle : a;
+}
+
+/* ---- while the thread is inside ----------------------------------------- */
+
+static void await_turn(struct hti_attachment *at, uint64_t deadline_ns)
+{
+    struct timespec end =
+        hti_cond_end(hti_ms_until(at->handle.node, deadline_ns));
+    int code = 0;
+
+    pthread_mutex_lock(&at->lock);
+    while (!at->is_woken && code != ETIMEDOUT) {
+        code = pthread_cond_timedwait(&at->changed, &at->lock, &end);
+    }
+    at->is_woken = false;
+    pthread_mutex_unlock(&at->lock);
+}
+
+ht_err hti_attachment_wait(struct hti_attachment *at,
+                           struct hti_wait *wait,
+                           uint64_t deadline_ns)
+{
+    ht_actor *a = at->actor;
+
+    /* A drain may end the actor only when the thread asks for more. */
+    a->busy = a->busy && wait->kind < HTI_WAIT_MESSAGE;
+    for (;;) {
+        if ((atomic_load(&a->control) & HTI_CONTROL_LOOK) != 0) {
+            hti_inspection_serve(a);
+        }
+        if (hti_wait_poll(a)) {
+            a->busy = a->busy || (wait->kind >= HTI_WAIT_MESSAGE &&
+                                  hti_inbox_of(a)->result == HT_OK);
+            return hti_inbox_of(a)->result;
+        }
+        tell_waiting_senders(a);
+        if (!hti_inbox_has_new(a)) {
+            await_turn(at, deadline_ns);
+        }
+        wait->expired = hti_now(a->node) >= deadline_ns;
+    }
+}
+
+bool hti_attachment_is_detached(const struct hti_attachment *at)
+{
+    return at->is_detached;
+}
+
+const ht_event *hti_attachment_keep(struct hti_attachment *at,
+                                    const ht_event *event)
+{
+    at->kept.event = *event;
+    return &at->kept.event;
+}
+
+/* ---- attaching and detaching -------------------------------------------- */
+
+/* Ends the actor, and frees the attachment.  Inside of a callback the thread
+ * cannot wait for the end, so the last turn frees the attachment then. */
+static void detach(struct hti_attachment *at, const char *why)
+{
+    bool is_last;
+
+    if (at->epoch != hti_epoch) {
+        return;
+    }
+    pthread_mutex_lock(&at->lock);
+    if (at->actor != NULL) {
+        (void)hti_actor_control(at->handle.node, at->handle.self_pid,
+                                HTI_CONTROL_STOP, HT_EXIT_NORMAL, why);
+    }
+    while (at->actor != NULL && !at->is_inside) {
+        pthread_cond_wait(&at->changed, &at->lock);
+    }
+    at->is_detached = true;
+    is_last = at->actor == NULL;
+    pthread_mutex_unlock(&at->lock);
+    if (is_last) {
+        attachment_free(at);
+    }
+}
+
+static void on_thread_exit(void *unused)
+{
+    struct hti_attachment *at;
+
+    (void)unused;
+    while ((at = hti_attachments) != NULL) {
+        hti_attachments = at->next;
+        hti_attachment_leave(at); /* A callback may have ended the thread. */
+        detach(at, "its thread has ended");
+    }
+}
+
+static void make_exit_key(void)
+{
+    exit_key_error = pthread_key_create(&exit_key, on_thread_exit);
+}
+
+static ht_err attachment_new(ht_node *node, struct hti_attachment **ret)
+{
+    struct hti_attachment *at;
+
+    pthread_once(&exit_once, make_exit_key);
+    if (exit_key_error != 0 || pthread_setspecific(exit_key, node) != 0 ||
+        (at = aligned_alloc(_Alignof(struct hti_attachment), sizeof(*at))) ==
+            NULL) {
+        return HT_ENOMEM;
+    }
+    *at = (struct hti_attachment){.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
+                                  .epoch = node->epoch,
+                                  .thread_id = syscall(SYS_gettid)};
+    if (at->fd < 0) {
+        free(at);
+        return HT_EIO;
+    }
+    at->is_main = at->thread_id == getpid();
+    pthread_mutex_init(&at->lock, NULL);
+    hti_cond_init(&at->changed);
+    *ret = at;
+    return HT_OK;
+}
+
+static ht_err on_init(ht_actor *self, void *arg)
+{
+    struct hti_attachment *at = arg;
+    char label[32];
+
+    (void)snprintf(label, sizeof(label), "thread %ld", at->thread_id);
+    (void)ht_set_label(self, label);
+    at->sched = hti_thread.sched;
+    at->handle.node = self->node;
+    at->handle.self_pid = self->self_pid;
+    at->handle.behavior = self->behavior;
+    at->actor = self;
+    hti_inbox_of(self)->attachment = at;
+    return HT_OK;
+}
+
+static const char *why_invalid(const ht_node *node, const ht_actor_spec *spec)
+{
+    if (node->single_threaded) {
+        return "the node must have threads, so set threads to 1 instead of "
+               "single_threaded";
+    }
+    if (hti_thread.actor != NULL || hti_here(node) != NULL) {
+        return "a callback cannot attach its thread";
+    }
+    if (!ht_ref_is_none(hti_attached_ref(node))) {
+        return "this thread has an actor on this node already";
+    }
+    return spec->behavior != NULL ? "behavior must be NULL" : NULL;
+}
+
+ht_err ht_attach(ht_node *node, const ht_actor_spec *given, ht_actor **ret_self)
+{
+    static const ht_behavior behavior = {.init = on_init};
+    ht_actor_spec spec = given != NULL ? *given : (ht_actor_spec){0};
+    struct hti_attachment *at;
+    ht_err err = node != NULL && ret_self != NULL
+                     ? hti_invalid(node, __func__, why_invalid(node, &spec))
+                     : HT_EINVAL;
+
+    if (err != HT_OK || (err = attachment_new(node, &at)) != HT_OK) {
+        return err;
+    }
+    at->handle.state = spec.arg;
+    spec.behavior = &behavior;
+    spec.arg = at;
+    spec.waits = true;
+    err = ht_spawn(node, &spec, NULL);
+    if (err != HT_OK) {
+        attachment_free(at);
+        return err;
+    }
+    at->next = hti_attachments;
+    hti_attachments = at;
+    *ret_self = &at->handle;
+    return HT_OK;
+}
+
+/* Another thread may receive while the main one is still spawning actors. */
+void hti_attachment_listen(const struct hti_attachment *at)
+{
+    const ht_node *node = at->handle.node;
+
+    if (at->is_main && node->remote != NULL && node->remote->started != NULL) {
+        node->remote->started(node->remote_arg);
+    }
+}
+
+int ht_attach_fd(const ht_actor *self)
+{
+    const struct hti_attachment *at = (const void *)self;
+
+    if (self == NULL || self->index != 0) {
+        return -1;
+    }
+    /* The thread enters the actor, so that the node is not freed meanwhile. */
+    if (*place_of(self) != NULL) {
+        HTI_ENTER(self);
+
+        if (self != NULL) {
+            hti_attachment_listen(at);
+        }
+    }
+    return at->fd;
+}
+
+void ht_detach(ht_actor *self)
+{
+    struct hti_attachment **place = place_of(self), *at = *place;
+
+    if (at != NULL) {
+        *place = at->next;
+        detach(at, "");
+    }
+}

@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* blocking.c - implements ht_block(): a pool of threads runs blocking work, and
+ * the result returns to the actor through its mailbox. */
+#include "actor/run/blocking.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "actor/mailbox/mailbox.h"
+#include "actor/trace/trace.h"
+#include "base/os/thread.h"
+
+#define THREADS_MAX 1024
+
+struct job {
+    struct hti_function done; /* first: it is freed by that */
+    struct hti_job_owner owner;
+    void (*work)(void *arg);
+    STAILQ_ENTRY(job) entry;
+};
+STAILQ_HEAD(job_queue, job);
+
+struct hti_blocking_pool {
+    ht_node *node;
+    bool run_inline;
+    unsigned threads_max;
+    const sigset_t *unblocked;
+
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    /* under lock */
+    struct job_queue queue;
+    struct job_queue left; /* not begun when it was stopped */
+    unsigned queued;
+    unsigned idle;   /* threads that wait */
+    unsigned nested; /* calls of hti_rt_run_job() that have not returned */
+    uint64_t refused;
+    bool stopping;
+    unsigned threads_count;
+    pthread_t threads[];
+};
+
+ht_err hti_blocking_pool_new(ht_node *node,
+                             unsigned threads,
+                             const sigset_t *unblocked,
+                             bool run_inline,
+                             struct hti_blocking_pool **ret_pool)
+{
+    struct hti_blocking_pool *pool;
+
+    if (threads == 0) {
+        threads = HTI_BLOCKING_THREADS_DEFAULT;
+    }
+    threads = threads < THREADS_MAX ? threads : THREADS_MAX;
+    pool = calloc(1, sizeof *pool + threads * sizeof pool->threads[0]);
+    if (pool == NULL) {
+        return HT_ENOMEM;
+    }
+    pool->node = node;
+    pool->run_inline = run_inline;
+    pool->threads_max = threads;
+    pool->unblocked = unblocked;
+    STAILQ_INIT(&pool->queue);
+    STAILQ_INIT(&pool->left);
+    if (pthread_mutex_init(&pool->lock, NULL) != 0) {
+        free(pool);
+        return HT_ENOMEM;
+    }
+    if (pthread_cond_init(&pool->wake, NULL) != 0) {
+        pthread_mutex_destroy(&pool->lock);
+        free(pool);
+        return HT_ENOMEM;
+    }
+    *ret_pool = pool;
+    return HT_OK;
+}
+
+/* ---- a job -------------------------------------------------------------- */
+
+static void job_work(struct job *job)
+{
+    ht_trace outer = ht_trace_set(&job->done.trace);
+
+    hti_thread.job_for = &job->owner;
+    job->work(job->done.arg);
+    hti_thread.job_for = NULL;
+    (void)ht_trace_set(&outer);
+    if (hti_post(job->owner.node, job->owner.pid, &job->done.item) != HT_OK) {
+        hti_function_drop(&job->done);
+    }
+}
+
+/* ---- threads ------------------------------------------------------------ */
+
+static void *pool_thread(void *arg)
+{
+    struct hti_blocking_pool *pool = arg;
+
+    pthread_mutex_lock(&pool->lock);
+    for (;;) {
+        struct job *job = STAILQ_FIRST(&pool->queue);
+
+        if (job == NULL && pool->stopping) {
+            break;
+        }
+        if (job == NULL) {
+            pool->idle++;
+            pthread_cond_wait(&pool->wake, &pool->lock);
+            pool->idle--;
+            continue;
+        }
+        STAILQ_REMOVE_HEAD(&pool->queue, entry);
+        pool->queued--;
+        pthread_mutex_unlock(&pool->lock);
+        job_work(job);
+        pthread_mutex_lock(&pool->lock);
+    }
+    pthread_mutex_unlock(&pool->lock);
+    return NULL;
+}
+
+static int thread_start(struct hti_blocking_pool *pool)
+{
+    int code = hti_thread_start(&pool->threads[pool->threads_count],
+                                pool->unblocked, pool_thread, pool);
+
+    pool->threads_count += code == 0;
+    return code;
+}
+
+/* Queues a job.  If the pool's first thread cannot be started, *ret_code gets
+ * the error number for the log, but only the first time.  The lock must be
+ * held. */
+static ht_err
+pool_push(struct hti_blocking_pool *pool, struct job *job, int *ret_code)
+{
+    if (pool->stopping) {
+        return HT_ECLOSED;
+    }
+    if (pool->queued >= HTI_BLOCKING_JOBS_MAX) {
+        pool->refused++;
+        return HT_EBUSY;
+    }
+    if (pool->node->host->wait == NULL && pool->queued >= pool->idle &&
+        pool->threads_count < pool->threads_max) {
+        int code = thread_start(pool);
+
+        if (code != 0 && pool->threads_count == 0) {
+            *ret_code = pool->refused++ == 0 ? code : 0;
+            return HT_EBUSY;
+        }
+    }
+    STAILQ_INSERT_TAIL(&pool->queue, job, entry);
+    pool->queued++;
+    pthread_cond_signal(&pool->wake);
+    return HT_OK;
+}
+
+ht_err ht_block(ht_actor *self,
+                void (*work)(void *arg),
+                void (*done)(ht_actor *self, void *arg),
+                void (*drop)(void *arg),
+                void *arg)
+{
+    HTI_ENTER(self);
+    struct hti_blocking_pool *pool;
+    struct job *job;
+    int code = 0;
+    ht_err err;
+
+    if (!hti_is_current(self) || work == NULL || done == NULL) {
+        return HT_EINVAL;
+    }
+    pool = self->node->pool;
+    job = hti_zalloc(sizeof *job);
+    if (job == NULL) {
+        return HT_ENOMEM;
+    }
+    job->done = (struct hti_function){
+        .item.kind = HTI_ITEM_DONE, .run = done, .drop = drop, .arg = arg};
+    job->done.trace = ht_trace_current();
+    job->owner = (struct hti_job_owner){self->node, self->self_pid};
+    job->work = work;
+    self->jobs++;
+    if (pool->run_inline) {
+        job_work(job);
+        return HT_OK;
+    }
+    pthread_mutex_lock(&pool->lock);
+    err = pool_push(pool, job, &code);
+    pthread_mutex_unlock(&pool->lock);
+    if (code != 0) {
+        hti_log(&self->node->log, HT_LOG_ERROR, "HT-NODE-THREADS",
+                "text=\"there is no thread for ht_block(): %s\"",
+                hti_thread_error(code));
+    }
+    if (err != HT_OK) {
+        self->jobs--;
+        hti_free(job);
+    }
+    return err;
+}
+
+bool hti_rt_run_job(ht_node *node)
+{
+    struct hti_blocking_pool *pool = node->pool;
+    struct job *job = STAILQ_FIRST(&pool->queue);
+
+    if (job == NULL || pool->nested == pool->threads_max) {
+        return false;
+    }
+    STAILQ_REMOVE_HEAD(&pool->queue, entry);
+    pool->queued--;
+    pool->nested++;
+    job_work(job);
+    pool->nested--;
+    return true;
+}
+
+void hti_blocking_pool_stop(struct hti_blocking_pool *pool)
+{
+    pthread_mutex_lock(&pool->lock);
+    pool->stopping = true;
+    STAILQ_CONCAT(&pool->left, &pool->queue);
+    pool->queued = 0;
+    pthread_cond_broadcast(&pool->wake);
+    pthread_mutex_unlock(&pool->lock);
+    for (unsigned i = 0; i < pool->threads_count; i++) {
+        pthread_join(pool->threads[i], NULL);
+    }
+    pool->threads_count = 0;
+}
+
+void hti_blocking_pool_free(struct hti_blocking_pool *pool)
+{
+    struct job_queue left = STAILQ_HEAD_INITIALIZER(left);
+
+    if (pool == NULL) {
+        return;
+    }
+    hti_blocking_pool_stop(pool);
+    STAILQ_CONCAT(&left, &pool->left);
+    while (!STAILQ_EMPTY(&left)) {
+        struct job *job = STAILQ_FIRST(&left);
+
+        STAILQ_REMOVE_HEAD(&left, entry);
+        hti_function_drop(&job->done);
+    }
+    pthread_cond_destroy(&pool->wake);
+    pthread_mutex_destroy(&pool->lock);
+    free(pool);
+}
+
+uint64_t hti_blocking_pool_refused(struct hti_blocking_pool *pool)
+{
+    uint64_t refused;
+
+    pthread_mutex_lock(&pool->lock);
+    refused = pool->refused;
+    pthread_mutex_unlock(&pool->lock);
+    return refused;
+}

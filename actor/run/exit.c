@@ -1,0 +1,542 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* exit.c - ends an actor, in these steps:
+ *
+ * 1. The actor stops accepting messages.
+ * 2. It loses its names and leaves its groups.
+ * 3. Its terminate callback runs, and may still send messages.
+ * 4. Its timers, descriptor watches and outgoing calls are cancelled.  Its
+ *    open calls and the calls in its mailbox are answered with an error.
+ * 5. It *lingers* until the actors that it owns have ended, from the youngest
+ *    to the oldest.  Those are the supervisors that it has started, which it
+ *    stops now, and the reapers of its children (supervise/reaper.h).  If time
+ *    is short, it stops them in batches (stop_pace.h).
+ * 6. The actors that monitor it or are linked to it are notified.
+ *
+ * Because the notification is the last step, it arrives after every message
+ * that the actor has sent.  For that, the actor is still the sender of what the
+ * steps 4 and 6 send to other nodes.
+ *
+ * An actor that lingers keeps only its slot, its relations and its reason.  A
+ * stop or a kill does not find it.  So a limit of time never cuts step 5 short,
+ * in which each owned actor has limits of its own. */
+#include <assert.h>
+#include <string.h>
+
+#include "actor/call/call.h"
+#include "actor/event/fd_watch.h"
+#include "actor/event/relation.h"
+#include "actor/event/timer.h"
+#include "actor/inspect/serve.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/registry/directory.h"
+#include "actor/registry/notes.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/stop_pace.h"
+#include "actor/sched/handoff.h"
+#include "actor/state/birth.h"
+#include "actor/trace/trace.h"
+#include "base/os/error_message.h"
+
+/* The most lines HT-ACTOR-FAILED and HT-INVALID together in a second. */
+#define LINES_MAX 5
+
+static _Thread_local char *init_failure;
+
+/* Makes the actor unaddressable, and takes its names and groups away.  Returns
+ * the text of ht_stop(), to be freed, or NULL. */
+static char *unpublish(ht_actor *a)
+{
+    char *text;
+
+    hti_spin_lock(&a->life);
+    atomic_store_explicit(&a->pid, 0, memory_order_release);
+    atomic_store_explicit(&a->flags, 0, memory_order_release);
+    atomic_store(&a->control, 0);
+    text = a->stop_text;
+    a->ending_pid = a->self_pid;
+    hti_spin_unlock(&a->life);
+    if (atomic_load(&a->tied)) {
+        hti_directory_actor_ended(a->node->directory, a->self_pid);
+    }
+    return text;
+}
+
+static void drop_all(ht_actor *a, const ht_exit *why)
+{
+    uint32_t sender = ht_send_as(a->sender);
+
+    hti_timer_end(a);
+    hti_watch_end(a);
+    hti_flight_end(a);
+    hti_answer_end(a, why);
+    hti_inbox_end(a);
+    hti_mailbox_bounce(a);
+    if (a->birth != NULL) {
+        a->birth->end(a->birth);
+        a->birth = NULL;
+    }
+    (void)ht_send_as(sender);
+}
+
+static void release_slot(ht_actor *a, const ht_exit *why)
+{
+    ht_node *node = a->node;
+
+    a->lifecycle = HTI_LIFECYCLE_FREE;
+    a->state = NULL;
+    a->behavior = NULL;
+    if (node->subprocess == NULL ||
+        !node->subprocess->ended(node->remote_arg, a, why)) {
+        a->self_pid = 0;
+        hti_slot_give_back(a);
+    }
+    hti_actors_count_end(node);
+}
+
+/* Takes the last step.  The actor gets no further monitor from here on. */
+static void complete(ht_actor *a, const ht_exit *why)
+{
+    uint32_t sender = ht_send_as(a->sender);
+
+    hti_spin_lock(&a->life);
+    a->self_pid = a->ending_pid;
+    a->ending_pid = 0;
+    atomic_store_explicit(&a->control, 0, memory_order_relaxed);
+    atomic_store_explicit(&a->traits, 0, memory_order_relaxed);
+    hti_spin_unlock(&a->life);
+    hti_relation_end_all(a, why);
+    (void)ht_send_as(sender);
+    release_slot(a, why);
+}
+
+/* The state of an actor that lingers.  Without memory it has none, and then
+ * loses the text of its reason and stops its branches one by one. */
+struct remains {
+    char *text; /* may be NULL */
+    struct hti_stop_pace pace;
+    /* It owned `count` actors at first, which are listed from the youngest on.
+     * So many of them have ended, and so many have had their turn to stop. */
+    size_t count, ended, told;
+    uint64_t owned[];
+};
+
+/* An owned actor that is no supervisor ends by itself. */
+static void stop_branch(ht_node *node, uint64_t pid)
+{
+    if ((hti_actor_flags(node, pid) & HTI_ACTOR_NESTED) != 0) {
+        (void)hti_actor_control_here(node, pid, HTI_CONTROL_STOP,
+                                     HT_EXIT_NORMAL, "its parent ended");
+    }
+}
+
+/* Stops the next batch, unless the youngest actor that is left belongs to the
+ * previous one. */
+static void stop_branches(ht_node *node, struct remains *r, uint64_t youngest)
+{
+    while (r->ended + 1 < r->count && r->owned[r->ended] != youngest) {
+        r->ended++;
+    }
+    if (r->ended < r->told ||
+        (hti_actor_flags(node, youngest) & HTI_ACTOR_NESTED) == 0) {
+        return;
+    }
+    r->told =
+        r->ended + hti_stop_pace_next(&r->pace, node, r->count - r->ended);
+    for (size_t i = r->ended; i < r->told; i++) {
+        stop_branch(node, r->owned[i]);
+    }
+}
+
+/* Stops the next actors that a lingering actor owns, or completes its end. */
+static HTI_RARE void linger(ht_actor *a)
+{
+    struct remains *r = a->state;
+    char *text = r != NULL ? r->text : NULL;
+    uint64_t owned;
+
+    if ((a->traits & HTI_TRAIT_DEFERS) != 0 && !a->node->stopping) {
+        return;
+    }
+    owned = hti_relation_owned(a);
+    if (owned == 0) {
+        complete(a, &(ht_exit){a->stop_kind, text != NULL ? text : ""});
+        hti_free(text);
+        hti_free(r);
+    } else if (r != NULL && r->count > 1) {
+        stop_branches(a->node, r, owned);
+    } else {
+        stop_branch(a->node, owned);
+    }
+}
+
+/* Returns NULL if the text is empty or memory is short. */
+static char *copy_of(const char *text)
+{
+    size_t len = text != NULL ? strlen(text) : 0;
+    char *copy = len > 0 ? hti_alloc(len + 1) : NULL;
+
+    return copy != NULL ? memcpy(copy, text, len + 1) : NULL;
+}
+
+static HTI_RARE struct remains *remains_new(const ht_actor *a, const char *text)
+{
+    size_t count = hti_relation_list_owned(a, NULL, SIZE_MAX);
+    struct remains *r = hti_zalloc(sizeof(*r) + count * sizeof(r->owned[0]));
+
+    if (r != NULL) {
+        r->text = copy_of(text);
+        r->count = hti_relation_list_owned(a, r->owned, count);
+    }
+    return r;
+}
+
+/* Takes the steps 5 and 6. */
+static void conclude(ht_actor *a, const ht_exit *why)
+{
+    if (HTI_MOSTLY((a->traits & (HTI_TRAIT_OWNS | HTI_TRAIT_DEFERS)) == 0)) {
+        complete(a, why);
+        return;
+    }
+    a->lifecycle = HTI_LIFECYCLE_LINGERING;
+    a->self_pid = 0;
+    a->state = remains_new(a, why->text);
+    a->stop_kind = why->kind;
+    atomic_fetch_or(&a->control, HTI_CONTROL_LINGERS);
+    linger(a);
+}
+
+void hti_actor_end(ht_actor *a, const ht_exit *why)
+{
+    ht_actor *outer = hti_thread.actor;
+    char *text;
+
+    assert(a->lifecycle == HTI_LIFECYCLE_ALIVE);
+    a->lifecycle = HTI_LIFECYCLE_ENDING;
+    text = unpublish(a);
+    if (a->behavior->terminate != NULL) {
+        struct hti_sched_thread *thread =
+            outer == NULL ? hti_handoff_allow(a, "(end)") : NULL;
+        ht_trace trace = ht_trace_set(NULL);
+
+        hti_thread.actor = a;
+        a->behavior->terminate(a, why);
+        hti_thread.actor = outer;
+        hti_thread.trace = trace;
+        hti_handoff_end(thread);
+    }
+    drop_all(a, why);
+    conclude(a, why);
+    hti_free(text);
+}
+
+/* Returns whether a monitor or a link reports the actor's end.  The links to
+ * the actors that it owns do not count.  node->lock must be held. */
+static bool is_watched(const ht_actor *a)
+{
+    const struct hti_relation_end *end;
+
+    LIST_FOREACH (end, &a->relations, entry) {
+        const struct hti_relation *r = end->relation;
+
+        if (!r->fired && r->kind != HTI_RELATION_WRITABLE &&
+            (end == &r->ends[1] ||
+             (r->kind == HTI_RELATION_LINK && !r->owns))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Logs a failure that nobody else would learn of.  The library that has started
+ * a system actor, or an actor with a layer, deals with its end. */
+static void log_unwatched(ht_actor *a, const char *text)
+{
+    char name[HTI_NAME_BYTES_MAX + 1], title[HTI_NAME_BYTES_MAX + 1];
+    ht_node *node = a->node;
+    uint64_t now_ms = ht_now_ms(node);
+    unsigned left_out = 0;
+    bool is_due;
+
+    pthread_mutex_lock(&node->lock);
+    is_due = (a->flags & HTI_ACTOR_SYSTEM) == 0 && a->layer == NULL &&
+             !node->stopping && !is_watched(a) &&
+             hti_log_allow(&node->invalid_limit, now_ms, LINES_MAX, &left_out);
+    pthread_mutex_unlock(&node->lock);
+    if (is_due) {
+        (void)hti_directory_name(node->directory, a->self_pid, name);
+        hti_log(&node->log, HT_LOG_WARN, "HT-ACTOR-FAILED",
+                "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u",
+                hti_actor_title(node, a->self_pid, name, title),
+                (unsigned long long)a->self_pid, text, left_out);
+    }
+}
+
+void hti_actor_end_failed(ht_actor *a, ht_err err)
+{
+    const ht_exit why = {HT_EXIT_FAILED, ht_strerror(err)};
+
+    if ((atomic_load(&a->control) & HTI_CONTROL_FAIL) != 0) {
+        hti_actor_obey(a);
+    } else {
+        log_unwatched(a, why.text);
+        hti_actor_end(a, &why);
+    }
+}
+
+void hti_init_failure_clear(void)
+{
+    if (init_failure != NULL) {
+        hti_error_message_set(&init_failure, "");
+    }
+}
+
+const char *hti_init_failure(ht_err err)
+{
+    const char *text = hti_error_message(init_failure);
+
+    return text[0] != '\0' ? text : ht_strerror(err);
+}
+
+/* The spawning actor gets the error from ht_spawn(), and no exit.  But if init
+ * has started a branch, the spawner's own end must wait for that. */
+static void part_from_spawner(ht_actor *a, ht_actor *spawner)
+{
+    const struct hti_relation_key link = {.kind = HTI_RELATION_LINK,
+                                          .watcher = ht_self(spawner),
+                                          .target = ht_self(a)};
+
+    if (a->parent == spawner->self_pid && hti_relation_owned(a) != 0) {
+        hti_relation_own_silently(spawner, &link);
+    } else {
+        (void)hti_relation_remove(a->node, &link, false);
+    }
+}
+
+void hti_actor_abandon(ht_actor *a, ht_err err)
+{
+    ht_exit why = {.kind = HT_EXIT_FAILED, .text = ht_strerror(err)};
+    char *text;
+
+    assert(a->lifecycle == HTI_LIFECYCLE_STARTING);
+    a->lifecycle = HTI_LIFECYCLE_ENDING;
+    text = unpublish(a);
+    if (text != NULL) {
+        hti_error_message_set(&init_failure, text);
+        why.text = text;
+    }
+    drop_all(a, &why);
+    if (hti_caller(a->node) != NULL) {
+        part_from_spawner(a, hti_caller(a->node));
+    }
+    conclude(a, &why);
+    hti_free(text);
+}
+
+/* ---- ends that are deferred --------------------------------------------- */
+
+void hti_actor_defer_end(ht_actor *self)
+{
+    self->traits |= HTI_TRAIT_DEFERS;
+}
+
+void hti_actor_resume_end(ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+
+    if (a != NULL) {
+        a->traits &= (uint8_t)~HTI_TRAIT_DEFERS;
+        hti_actor_unlock(a);
+        hti_actor_wake(a);
+    }
+}
+
+void hti_actors_resume_ends(ht_node *node)
+{
+    ht_actor *a;
+
+    for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
+        if ((a->traits & HTI_TRAIT_DEFERS) != 0) {
+            a->traits &= (uint8_t)~HTI_TRAIT_DEFERS;
+            hti_actor_wake(a);
+        }
+    }
+}
+
+/* ---- stop, kill, drain -------------------------------------------------- */
+
+/* A stand-in ends when its actor has ended, or when the node stops. */
+static bool is_passed_on(ht_node *node, uint64_t pid)
+{
+    return hti_pid_process(pid) != 0 && hti_parent_ops_of(node) != NULL &&
+           !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
+}
+
+ht_err hti_actor_control_here(ht_node *node,
+                              uint64_t pid,
+                              uint32_t control,
+                              ht_exit_kind kind,
+                              const char *text)
+{
+    char *copy = copy_of(text);
+    ht_actor *a = hti_actor_lock(node, pid);
+    uint32_t old;
+
+    if (a == NULL) {
+        hti_free(copy);
+        return HT_ENOPROC;
+    }
+    old = atomic_fetch_or(&a->control, control);
+    /* The reason is that of the first failure, or else of the first stop. */
+    if ((control & ~old & (HTI_CONTROL_STOP | HTI_CONTROL_FAIL)) != 0) {
+        char *before = a->stop_text;
+
+        a->stop_kind = kind;
+        a->stop_text = copy;
+        copy = before;
+    }
+    hti_actor_unlock(a);
+    hti_free(copy);
+    hti_actor_wake(a);
+    return HT_OK;
+}
+
+ht_err hti_actor_control(ht_node *node,
+                         uint64_t pid,
+                         uint32_t control,
+                         ht_exit_kind kind,
+                         const char *text)
+{
+    if (!is_passed_on(node, pid)) {
+        return hti_actor_control_here(node, pid, control, kind, text);
+    }
+    hti_parent_ops_of(node)->control(
+        node->parent_arg, pid, control,
+        &(ht_exit){kind, text != NULL ? text : ""});
+    return HT_OK;
+}
+
+static ht_err on_mark(ht_actor *self, void *letter)
+{
+    ht_letter_free(letter);
+    atomic_fetch_or(&self->control, HTI_CONTROL_MARK_SEEN);
+    return HT_OK;
+}
+
+/* A drain must not pass the replies and events that came before it, which do
+ * not count as load.  A timer could keep the mailbox from ever being empty, so
+ * the drain waits only for a mark that is put behind them. */
+static bool is_drained(ht_actor *a, uint32_t control)
+{
+    void *mark;
+
+    if (HTI_LOAD_MESSAGES(atomic_load(&a->load)) != 0 || a->busy ||
+        a->role == HTI_ROLE_STAND_IN) {
+        return false;
+    }
+    if ((control & HTI_CONTROL_MARK_SENT) != 0) {
+        return (control & HTI_CONTROL_MARK_SEEN) != 0;
+    }
+    if ((a->has_inbox ? hti_inbox_is_empty(a)
+                      : hti_mpsc_is_empty(&a->mailbox)) ||
+        (mark = ht_letter_new(0)) == NULL) {
+        return true;
+    }
+    atomic_fetch_or(&a->control, HTI_CONTROL_MARK_SENT);
+    ht_letter_send(a->node, ht_self(a), mark, on_mark, ht_letter_free);
+    return false;
+}
+
+void hti_actor_obey(ht_actor *a)
+{
+    uint32_t control = atomic_load(&a->control);
+    ht_exit why = {.kind = HT_EXIT_NORMAL, .text = ""};
+
+    if (a->lifecycle == HTI_LIFECYCLE_LINGERING) {
+        linger(a);
+        return;
+    }
+    if (control == 0 || a->lifecycle != HTI_LIFECYCLE_ALIVE) {
+        return;
+    }
+    if ((control & HTI_CONTROL_CARRY) != 0) {
+        atomic_fetch_and(&a->control, ~HTI_CONTROL_CARRY);
+        a->node->subprocess->summoned(a->node->remote_arg, a);
+    }
+    if (control & HTI_CONTROL_LOOK) {
+        hti_inspection_serve(a);
+        control = atomic_load(&a->control);
+    }
+    if ((control & (HTI_CONTROL_KILL | HTI_CONTROL_FAIL)) == HTI_CONTROL_KILL) {
+        why = (ht_exit){.kind = HT_EXIT_KILLED, .text = "killed"};
+    } else if (control & HTI_CONTROL_STOP) {
+        hti_spin_lock(&a->life);
+        why.kind = a->stop_kind;
+        why.text = a->stop_text != NULL ? a->stop_text : "";
+        hti_spin_unlock(&a->life);
+    } else if ((control & HTI_CONTROL_DRAIN) != 0 && is_drained(a, control)) {
+        why = (ht_exit){.kind = HT_EXIT_DRAINED, .text = "drained"};
+    } else {
+        return;
+    }
+    hti_actor_end(a, &why);
+}
+
+static ht_err
+control_ref(ht_node *node, ht_ref ref, uint32_t control, const ht_exit *why)
+{
+    if (node == NULL || hti_is_dead(node)) {
+        return node == NULL ? HT_EINVAL : HT_ECLOSED;
+    }
+    if (hti_is_local(node, ref)) {
+        return hti_actor_control(node, ref.pid, control, why->kind, why->text);
+    }
+    if (ht_ref_is_none(ref)) {
+        return HT_ENOPROC;
+    }
+    if (node->remote == NULL) {
+        return HT_ENOCONN;
+    }
+    return node->remote->signal(node->remote_arg, ref.node,
+                                &(struct hti_signal){.kind = HTI_SIGNAL_STOP,
+                                                     .to = ref.pid,
+                                                     .why = *why});
+}
+
+ht_err hti_actor_stop(ht_node *node, ht_ref ref, const ht_exit *why)
+{
+    return control_ref(node, ref, HTI_CONTROL_STOP, why);
+}
+
+ht_err ht_stop(ht_node *node, ht_ref ref, const char *text)
+{
+    return control_ref(
+        node, ref, HTI_CONTROL_STOP,
+        &(ht_exit){.kind = HT_EXIT_NORMAL, .text = text != NULL ? text : ""});
+}
+
+ht_err ht_kill(ht_node *node, ht_ref ref)
+{
+    return control_ref(node, ref, HTI_CONTROL_KILL,
+                       &(ht_exit){.kind = HT_EXIT_KILLED, .text = "killed"});
+}
+
+ht_err ht_drain(ht_node *node, ht_ref ref)
+{
+    return control_ref(node, ref, HTI_CONTROL_DRAIN,
+                       &(ht_exit){.kind = HT_EXIT_DRAINED, .text = "drained"});
+}
+
+bool ht_is_alive(ht_node *node, ht_ref ref)
+{
+    if (node == NULL || ht_ref_is_none(ref)) {
+        return false;
+    }
+    if (ref.node == node->local_handle) {
+        return hti_actor_find(node, ref.pid) != NULL;
+    }
+    if (node->subprocess != NULL && ref.node == HTI_KIN_HANDLE) {
+        return node->subprocess->is_alive(node->remote_arg, ref);
+    }
+    return node->remote != NULL &&
+           node->remote->node_state(node->remote_arg, ref.node) == HT_OK;
+}

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* layer.c - implements layers (hardtack/layer.h), which are hooks with which a
+ * library intercepts the callbacks and replies of an actor.  The library
+ * libhardtack-entity is built on them. */
+#include <stdlib.h>
+
+#include "actor/call/cancel.h"
+#include "actor/event/timer.h"
+#include "actor/inspect/serve.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/sched/handoff.h"
+#include "actor/trace/trace.h"
+#include "base/text/term_mark.h"
+#include "base/text/user_mark.h"
+
+/* The watchdog may read the label and the name of the message while a handoff
+ * is allowed.  So they change only while the thread holds its scheduler.  Other
+ * threads read the label with hti_actor_lock(). */
+void ht_set_layer(ht_actor *self, ht_layer *layer)
+{
+    struct hti_sched_thread *held = hti_hold();
+
+    hti_spin_lock(&self->life);
+    self->layer = layer;
+    self->label = NULL;
+    hti_spin_unlock(&self->life);
+    hti_release(held);
+}
+
+void ht_layer_set_label(ht_actor *self, const char *label)
+{
+    struct hti_sched_thread *held = hti_hold();
+
+    hti_spin_lock(&self->life);
+    self->label = label;
+    hti_spin_unlock(&self->life);
+    hti_release(held);
+}
+
+/* Sets what the log calls the message that self is handling. */
+static HTI_AFTER_WAIT void name_message(ht_actor *self, const char *name)
+{
+    struct hti_sched_thread *held = hti_hold();
+
+    if (held != NULL && held->actor == self) {
+        held->what = name;
+    }
+    if (self->has_inbox) {
+        hti_inbox_of(self)->item_name = name;
+    }
+    hti_release(held);
+}
+
+ht_layer *ht_layer_of(const ht_actor *self)
+{
+    return hti_is_current(self) ? self->layer : NULL;
+}
+
+static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
+{
+    const struct hti_msg_call call = {
+        .origin = {.caller = m->from,
+                   .link = self->layer,
+                   .to = self->self_pid,
+                   .tag = m->tag,
+                   .term = hti_is_term(m->args)},
+        .deadline_ns = hti_deadline(self->node, m->timeout_ms)};
+    ht_err err = hti_answer_open(self, &call, ret);
+
+    if (err == HT_OK && m->timeout_ms != HT_INFINITE &&
+        m->grace_ms <= m->timeout_ms) {
+        hti_answer_find(self, *ret)->grace_ms = m->grace_ms;
+    }
+    return err;
+}
+
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return self->behavior->handle != NULL ? hti_handle(self, msg, call)
+                                          : HT_ENOVARIANT;
+}
+
+static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_span *span = NULL;
+    ht_err err;
+
+    if (call.id != 0) {
+        hti_answer_trace(self, call, msg);
+    } else {
+        span = hti_span_of_handler(self, msg, HTI_SPAN_CAST);
+    }
+    err = handle(self, msg, call);
+    hti_span_end(span, err);
+    return err;
+}
+
+static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
+{
+    const ht_msg inner = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
+                          .from = msg->from,
+                          .variant = msg->variant,
+                          .args = msg->args,
+                          .metadata = user};
+    ht_call call = {0};
+    ht_err err;
+
+    if (ht_layer_of(self) == NULL) {
+        return HT_EINVAL;
+    }
+    err = !hti_layer_waits(self->node, self->self_pid, msg->tag) ? HT_ECANCELLED
+          : msg->cast                                            ? HT_OK
+                      : open_call(self, msg, &call);
+    if (err == HT_ECANCELLED) {
+        atomic_fetch_add(&self->node->calls_skipped, 1);
+    } else if (err == HT_OK) {
+        if (hti_is_tapped(self)) {
+            hti_tap_note(self, &inner, !msg->cast);
+        }
+        name_message(self, msg->variant);
+        err = hti_trace_current() != NULL ? handle_traced(self, &inner, call)
+                                          : handle(self, &inner, call);
+        name_message(self, "(letter)");
+        if (err != HT_OK && !hti_is_refusal(err)) {
+            return err;
+        }
+    }
+    if (call.id == 0) {
+        self->layer->answered(self, msg->tag,
+                              &(ht_reply){.err = err, .reason = ""});
+    } else if (err != HT_OK) {
+        (void)ht_reply_error(self, call, err, "");
+    } else {
+        hti_answer_keep(self, call);
+    }
+    hti_answer_shrink(self);
+    return HT_OK;
+}
+
+/* The message takes the thread's user, or the handler would send for it. */
+ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
+{
+    ht_bytes user = hti_thread.user;
+    ht_err err;
+
+    hti_thread.user = (ht_bytes){0};
+    err = deliver(self, msg, user);
+    if (!hti_is_vouching(user)) {
+        free((void *)(uintptr_t)user.data);
+    }
+    return err;
+}
+
+/* The message of ht_layer_handle() is in no mailbox, so its item is free to
+ * carry the tag. */
+uint64_t hti_layer_tag_of(const ht_actor *actor)
+{
+    const ht_msg *msg = actor->served;
+
+    return msg != NULL && msg->item.kind == HTI_ITEM_LETTER ? msg->item.pid : 0;
+}
+
+bool ht_is_waiting(const ht_actor *self)
+{
+    return !LIST_EMPTY(&self->flights) || self->watches != NULL ||
+           self->jobs > 0 || hti_timer_any(self);
+}
+
+bool ht_has_failed(const ht_actor *self)
+{
+    return hti_is_current(self) && hti_has_failed(self);
+}
+
+/* ---- letters ------------------------------------------------------------ */
+
+void *ht_letter_new(size_t size)
+{
+    struct hti_letter *letter = hti_alloc(sizeof(*letter) + size);
+
+    return letter != NULL ? letter + 1 : NULL;
+}
+
+void ht_letter_free(void *letter)
+{
+    if (letter != NULL) {
+        hti_free((struct hti_letter *)letter - 1);
+    }
+}
+
+void ht_letter_send(ht_node *node,
+                    ht_ref to,
+                    void *letter,
+                    ht_err (*run)(ht_actor *self, void *letter),
+                    void (*drop)(void *letter))
+{
+    struct hti_letter *head = (struct hti_letter *)letter - 1;
+
+    *head = (struct hti_letter){
+        .item.kind = HTI_ITEM_LETTER, .run = run, .drop = drop};
+    if (hti_post(node, hti_is_local(node, to) ? to.pid : 0, &head->item) !=
+        HT_OK) {
+        drop(letter);
+    }
+}
+
+/* ---- messages, time and chance ------------------------------------------ */
+
+const char *ht_msg_name(const ht_msg *msg)
+{
+    return msg->item.named ? msg->variant + strlen(msg->variant) + 1 : NULL;
+}
+
+uint64_t ht_msg_deadline_ms(const ht_msg *msg)
+{
+    return msg->call == NULL || msg->call->deadline_ns == UINT64_MAX
+               ? UINT64_MAX
+               : msg->call->deadline_ns / 1000000;
+}
+
+uint64_t ht_wall_ms(ht_node *node)
+{
+    return node->host->wall_ms != NULL ? node->host->wall_ms(node->host_arg)
+                                       : ht_now_ms(node);
+}
+
+void ht_entities_set_clock(ht_node *node, uint64_t offset_ms)
+{
+    atomic_store(&node->entities_offset_ms, offset_ms);
+}
+
+uint64_t ht_entities_clock(ht_node *node)
+{
+    return atomic_load(&node->entities_offset_ms);
+}
+
+uint64_t ht_random(ht_node *node)
+{
+    uint64_t bits;
+
+    hti_rt_random(node, &bits, sizeof(bits));
+    return bits;
+}
+
+const void *ht_simulated_disks(const ht_node *node)
+{
+    return node->host->disks;
+}

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* receive.c - implements ht_receive() and ht_receive_any(), with which a
+ * callback that may wait takes messages and events out of its actor's mailbox.
+ *
+ * ht_receive_any() runs each item that is no message as a turn would.  So the
+ * code of timers and monitors decides whether an event is due, and
+ * hti_actor_event() passes that event to the receiver instead of on_event. */
+#include <hardtack/wait.h>
+
+#include "actor/call/call.h"
+#include "actor/event/relation.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/wait.h"
+
+/* ---- messages ----------------------------------------------------------- */
+
+static inline void forget_message(ht_actor *a, struct hti_inbox *in)
+{
+    if (in->received != NULL) {
+        a->serving = 0;
+        a->served = a->served != in->received ? a->served : NULL;
+        ht_msg_free(in->received);
+        in->received = NULL;
+    }
+}
+
+/* Opens in->received.  A call that is late is answered instead, and the result
+ * is false. */
+static inline bool
+open_message(ht_actor *a, struct hti_inbox *in, ht_call *ret_call)
+{
+    hti_inbox_count(a, &in->received->item);
+    if (!hti_msg_open(a, in->received, ret_call)) {
+        ht_msg_free(in->received);
+        in->received = NULL;
+        return false;
+    }
+    hti_answer_keep(a, *ret_call);
+    a->serving = (uint32_t)ret_call->id;
+    return true;
+}
+
+/* Prepares the wait, and frees what the previous receive has returned. */
+static inline ht_err
+begin(const struct hti_entry *entry, struct hti_wait *wait, const char *what)
+{
+    ht_actor *self = entry->self;
+    ht_err err;
+
+    if (self == NULL) {
+        return entry->entered != NULL ? HT_ECANCELLED : HT_EINVAL;
+    }
+    if (entry->entered != NULL) {
+        hti_attachment_listen(entry->entered);
+    }
+    err = hti_layer_answers(self) ? HT_EINVAL
+                                  : hti_wait_init(wait, self->node, what);
+    if (err == HT_OK) {
+        forget_message(self, hti_inbox_of(self));
+        hti_inbox_forget_event(hti_inbox_of(self));
+    }
+    return err;
+}
+
+static uint64_t deadline_of(const ht_actor *a, uint32_t ms)
+{
+    return ms != 0 ? hti_deadline(a->node, ms) : 0;
+}
+
+ht_err ht_receive(ht_actor *self,
+                  uint32_t timeout_ms,
+                  const ht_msg **ret_msg,
+                  ht_call *ret_call)
+{
+    HTI_ENTER(self);
+    struct hti_wait wait;
+    uint64_t deadline_ns;
+    ht_err err = ret_msg != NULL && ret_call != NULL
+                     ? begin(&entry, &wait, "a message")
+                     : HT_EINVAL;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    deadline_ns = deadline_of(self, timeout_ms);
+    do {
+        err = hti_wait_until(&wait, HTI_WAIT_MESSAGE, deadline_ns);
+    } while (err == HT_OK && !open_message(self, hti_inbox_of(self), ret_call));
+    if (err == HT_OK) {
+        *ret_msg = hti_inbox_of(self)->received;
+    }
+    return err;
+}
+
+/* ---- events ------------------------------------------------------------- */
+
+ht_err hti_actor_event(ht_actor *self, const ht_event *event)
+{
+    if (self->has_inbox && hti_inbox_of(self)->catcher != NULL) {
+        *hti_inbox_of(self)->catcher = *event;
+        return HT_OK;
+    }
+    return self->behavior->on_event != NULL
+               ? self->behavior->on_event(self, event)
+               : HT_OK;
+}
+
+void hti_inbox_release_event(struct hti_inbox *in)
+{
+    if (in->event_item != NULL) {
+        in->event_item->release(&in->event_item->item);
+    }
+    if (in->event_text != NULL) {
+        hti_buf_unref(in->event_text);
+    }
+    in->event_item = NULL;
+    in->event_text = NULL;
+    in->event.kind = 0;
+}
+
+/* Runs an item, and returns the event that it has raised.  The kind of the
+ * result is 0 if it has raised none. */
+static ht_event run(ht_actor *a, struct hti_item *item)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    bool is_freed_here = hti_item_outlives_run(item);
+    ht_event event = {0};
+    ht_err err;
+
+    in->catcher = &event;
+    err = hti_item_run(a, item);
+    in->catcher = NULL;
+    if (is_freed_here) {
+        hti_item_free(item);
+    }
+    /* The item's callback may have received too. */
+    forget_message(a, in);
+    hti_inbox_forget_event(in);
+    if (err != HT_OK) {
+        (void)hti_actor_control(a->node, a->self_pid, HTI_CONTROL_STOP,
+                                HT_EXIT_FAILED, ht_strerror(err));
+    }
+    return event;
+}
+
+/* The relation is freed when it has run, but the event points to its text. */
+static void take_signal(ht_actor *a, struct hti_relation *r)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    struct hti_buf *text;
+
+    /* The actor has stopped trapping exits since this one arrived. */
+    if (hti_relation_is_fatal(a, r)) {
+        hti_relation_cancel_wait(a, r);
+        return;
+    }
+    text = r->text != NULL ? hti_buf_ref(r->text) : NULL;
+    in->event = run(a, &r->item);
+    in->event_text = text;
+    if (in->event.kind == 0) {
+        hti_inbox_release_event(in);
+    }
+}
+
+/* Handles an item that is no message.  Returns false if the program cannot have
+ * noticed it, as with a timer that was cancelled. */
+static bool take_other(ht_actor *a, struct hti_item *item)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    enum hti_item_kind kind = item->kind;
+
+    hti_inbox_count(a, item);
+    a->serving = 0;
+    (void)ht_trace_set(NULL);
+    if (kind == HTI_ITEM_EVENT) {
+        in->event_item = HTI_CONTAINER(item, struct hti_event_item, item);
+        in->event = in->event_item->event;
+    } else if (kind == HTI_ITEM_SIGNAL) {
+        take_signal(a, HTI_CONTAINER(item, struct hti_relation, item));
+    } else {
+        in->event = run(a, item);
+    }
+    return in->event.kind != 0 ||
+           (kind != HTI_ITEM_SIGNAL && kind != HTI_ITEM_TIMER);
+}
+
+/* Returns whether the item ends the receive. */
+static bool take(ht_actor *a, struct hti_item *item, ht_received *got)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+
+    if (item->kind != HTI_ITEM_MESSAGE) {
+        bool is_noticed = take_other(a, item);
+
+        if (in->event.kind != 0) {
+            got->event = in->attachment != NULL
+                             ? hti_attachment_keep(in->attachment, &in->event)
+                             : &in->event;
+        }
+        return is_noticed;
+    }
+    in->received = hti_msg_of(item);
+    got->msg = open_message(a, in, &got->call) ? in->received : NULL;
+    return got->msg != NULL;
+}
+
+ht_err ht_receive_any(ht_actor *self, uint32_t timeout_ms, ht_received *ret_got)
+{
+    HTI_ENTER(self);
+    struct hti_wait wait;
+    uint64_t deadline_ns;
+    ht_received got;
+    ht_err err = ret_got != NULL ? begin(&entry, &wait, "a message or an event")
+                                 : HT_EINVAL;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    deadline_ns = deadline_of(self, timeout_ms);
+    do {
+        got = (ht_received){0};
+        err = hti_wait_until(&wait, HTI_WAIT_ITEM, deadline_ns);
+    } while (err == HT_OK && !take(self, wait.item, &got));
+    /* The caller must not use a handle again that a callback has given up. */
+    if (HTI_SELDOM(entry.entered != NULL) &&
+        hti_attachment_is_detached(entry.entered)) {
+        return HT_ECANCELLED;
+    }
+    if (err == HT_OK) {
+        *ret_got = got;
+    }
+    return err;
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stop_pace.c - measures the pace of a stop, and sizes its batches
+ * (stop_pace.h). */
+#include "actor/run/stop_pace.h"
+
+#include <sys/param.h>
+
+#include "actor/state/state.h"
+
+/* A measurement lasts for this share of the time that is left, so that a few
+ * slow siblings do not cost thousands of quick ones their order. */
+#define MEASURED_SHARE 8
+
+/* Counts a step.  Returns the milliseconds that a step takes if that completes
+ * a measurement, and otherwise 0.  One slow sibling says little about the
+ * others, so the slowest step counts only if two such steps would not fit. */
+static double
+measure(struct hti_stop_pace *pace, uint64_t took_ms, uint64_t left_ms)
+{
+    uint64_t usual_ms;
+    double each_ms;
+
+    pace->steps++;
+    pace->total_ms += took_ms;
+    pace->slowest_ms = MAX(pace->slowest_ms, took_ms);
+    usual_ms = pace->total_ms - pace->slowest_ms;
+    if (2 * took_ms > left_ms) {
+        each_ms = (double)pace->total_ms / (double)pace->steps;
+    } else if (usual_ms > left_ms / MEASURED_SHARE) {
+        each_ms = (double)usual_ms / (double)(pace->steps - 1);
+    } else {
+        return 0;
+    }
+    pace->steps = pace->total_ms = pace->slowest_ms = 0;
+    return each_ms;
+}
+
+/* Returns the size of batch with which the oldest and its younger siblings end
+ * in time.  The oldest is often of another sort, and counts as half a step.
+ * Larger batches aim at half of the time, because the levels above these
+ * siblings must stop too. */
+static size_t
+batch_for(size_t batch, size_t younger, double each_ms, uint64_t left_ms)
+{
+    size_t steps = howmany(younger, batch);
+
+    if (((double)steps + 0.5) * each_ms <= (double)left_ms) {
+        return batch;
+    }
+    steps = (size_t)((double)left_ms / 2 / each_ms);
+    return howmany(younger, MAX(steps, 1));
+}
+
+size_t
+hti_stop_pace_next(struct hti_stop_pace *pace, ht_node *node, size_t left)
+{
+    uint64_t now_ms = ht_now_ms(node), by_ms = node->stops_by_ms;
+    uint64_t left_ms = by_ms > now_ms ? by_ms - now_ms : 0;
+    size_t batch = 1;
+
+    if (pace->batch != 0 && by_ms != 0 && left > 1) {
+        double each_ms = measure(pace, now_ms - pace->step_ms, left_ms);
+
+        batch =
+            batch_for(MIN(pace->batch, left - 1), left - 1, each_ms, left_ms);
+    }
+    if (batch > 1 && !atomic_exchange(&node->has_told_hurry, true)) {
+        hti_log(&node->log, HT_LOG_WARN, "HT-SUPERVISOR-HURRY",
+                "children=%zu batch=%zu left_ms=%llu", left, batch,
+                (unsigned long long)left_ms);
+    }
+    pace->batch = batch;
+    pace->step_ms = now_ms;
+    return batch;
+}

@@ -1,0 +1,526 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* turn.c - runs an actor's turn, which is its time slice on a scheduler.  A
+ * turn takes items out of the mailbox and runs the callback for each, until its
+ * time is over (sched/slice.h). */
+#include "actor/call/call.h"
+#include "actor/event/fd_watch.h"
+#include "actor/event/relation.h"
+#include "actor/event/timer.h"
+#include "actor/inspect/serve.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/run/lifecycle.h"
+#include "actor/sched/affinity.h"
+#include "actor/sched/run_queue.h"
+#include "actor/sched/slice.h"
+#include "actor/trace/trace.h"
+#include "base/data/mem_cache.h"
+
+/* What was popped is subtracted from the load before it is more than the limits
+ * divided by this, and at the end of the turn. */
+#define GIVE_BACK_SHARE 64
+/* A thread that stays with a slow actor reads the clock after this many
+ * messages. */
+#define STAY_MESSAGES 4
+
+/* Subtracts the handled messages from the load.  That is done for many messages
+ * at once, because the load is in the senders' cache line, and changing it
+ * costs about as much as handling a message. */
+static void give_back(ht_actor *a)
+{
+    if (a->taken != 0) {
+        atomic_fetch_sub(&a->load, a->taken);
+        a->taken = 0;
+    }
+}
+
+/* All bits below the highest of a limit's share. */
+static uint64_t below_share(uint32_t limit)
+{
+    return (UINT32_MAX >> __builtin_clz(limit / GIVE_BACK_SHARE | 1)) >> 1;
+}
+
+void hti_mailbox_limit(ht_actor *a, uint32_t messages, uint32_t bytes)
+{
+    atomic_store_explicit(&a->messages_max, messages, memory_order_relaxed);
+    atomic_store_explicit(&a->bytes_max, bytes, memory_order_relaxed);
+    a->taken_due =
+        ~(below_share(messages) * HTI_LOAD_MESSAGE | below_share(bytes));
+}
+
+/* An item that was popped stops counting against the limits. */
+static inline void discharge(ht_actor *a, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_MESSAGE) {
+        a->taken += HTI_LOAD_MESSAGE + hti_msg_of(item)->bytes;
+        if (HTI_SELDOM((a->taken & a->taken_due) != 0)) {
+            give_back(a);
+        }
+    } else if (item->kind == HTI_ITEM_RUN) {
+        a->taken += HTI_LOAD_MESSAGE;
+    }
+}
+
+void hti_mailbox_recharge(ht_actor *a, const ht_msg *msg)
+{
+    if (a->taken != 0) {
+        a->taken -= HTI_LOAD_MESSAGE + msg->bytes;
+    } else {
+        atomic_fetch_add(&a->load, HTI_LOAD_MESSAGE + msg->bytes);
+    }
+}
+
+void hti_mailbox_bounce(ht_actor *a)
+{
+    struct hti_item *item;
+
+    while ((item = hti_mailbox_pop(a)) != NULL) {
+        discharge(a, item);
+        hti_item_bounce(a->node, item);
+    }
+    give_back(a);
+}
+
+/* What a log line calls the callback. */
+static const char *const item_names[] = {
+    [HTI_ITEM_REPLY] = "(reply)",  [HTI_ITEM_SIGNAL] = "(signal)",
+    [HTI_ITEM_TIMER] = "(timer)",  [HTI_ITEM_WATCH] = "(descriptor)",
+    [HTI_ITEM_EVENT] = "(event)",  [HTI_ITEM_DONE] = "(work done)",
+    [HTI_ITEM_RUN] = "(function)", [HTI_ITEM_LETTER] = "(letter)",
+    [HTI_ITEM_MESSAGE] = "(pool)",
+};
+
+static ht_err run_event(ht_actor *a, struct hti_event_item *item)
+{
+    ht_err err = hti_actor_event(a, &item->event);
+
+    item->release(&item->item);
+    return err;
+}
+
+static ht_err run_function(ht_actor *a, struct hti_function *f)
+{
+    a->jobs -= f->item.kind == HTI_ITEM_DONE;
+    hti_trace_enter(&f->trace);
+    f->run(hti_self_for_callback(a), f->arg);
+    hti_free(f);
+    return HT_OK;
+}
+
+/* err is that of the callback that has just run. */
+static inline ht_err run_layer(ht_actor *a, ht_err err)
+{
+    return HTI_SELDOM(a->layer != NULL) && err == HT_OK &&
+                   a->lifecycle == HTI_LIFECYCLE_ALIVE && !hti_has_failed(a)
+               ? a->layer->after(a)
+               : err;
+}
+
+/* general repeats msg->item.general as a constant, so that the compiler can
+ * drop the tests. */
+static ht_err run_message(ht_actor *a, ht_msg *msg, bool general)
+{
+    struct hti_sched_thread *thread = hti_handoff_allow(a, msg->variant);
+    ht_err err =
+        run_layer(a, general ? hti_msg_run(a, msg) : hti_cast_run(a, msg));
+
+    hti_handoff_end(thread);
+    /* The watchdog may read the variant until hti_handoff_end(). */
+    if ((general && HTI_SELDOM(msg->owner != NULL)) || !hti_cache_put(msg)) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+static ht_err run_reply(ht_actor *a, struct hti_flight *f)
+{
+    struct hti_sched_thread *thread =
+        hti_handoff_allow(a, item_names[HTI_ITEM_REPLY]);
+    ht_err err;
+
+    hti_flight_run(a, f);
+    err = run_layer(a, HT_OK);
+    hti_handoff_end(thread);
+    hti_flight_release(f);
+    return err;
+}
+
+static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
+{
+    switch (item->kind) {
+    case HTI_ITEM_SIGNAL:
+        return hti_relation_run(a,
+                                HTI_CONTAINER(item, struct hti_relation, item));
+    case HTI_ITEM_TIMER:
+        return hti_timer_run(a, HTI_CONTAINER(item, struct hti_timer, item));
+    case HTI_ITEM_WATCH:
+        return hti_watch_run(a, (struct hti_watch *)(void *)item);
+    case HTI_ITEM_EVENT:
+        return run_event(a, HTI_CONTAINER(item, struct hti_event_item, item));
+    case HTI_ITEM_DONE:
+    case HTI_ITEM_RUN:
+        return run_function(a, HTI_CONTAINER(item, struct hti_function, item));
+    case HTI_ITEM_LETTER:
+        return hti_letter_of(item)->run(a, hti_letter_of(item) + 1);
+    case HTI_ITEM_MESSAGE:
+        if (a->role == HTI_ROLE_STAND_IN) {
+            hti_parent_ops_of(a->node)->take(a, hti_msg_of(item));
+            break;
+        }
+        return a->behavior->handle(a, hti_msg_of(item), (ht_call){0});
+    case HTI_ITEM_REPLY:
+        break;
+    }
+    return HT_OK;
+}
+
+static HTI_RARE ht_err run_item(ht_actor *a, struct hti_item *item)
+{
+    struct hti_sched_thread *thread;
+    ht_err err;
+
+    discharge(a, item);
+    if (item->kind == HTI_ITEM_REPLY) {
+        return run_reply(a, HTI_CONTAINER(item, struct hti_flight, item));
+    }
+    thread = hti_handoff_allow(a, item_names[item->kind]);
+    err = run_layer(a, run_other(a, item));
+    hti_handoff_end(thread);
+    return err;
+}
+
+const char *hti_item_name(struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_MESSAGE ? hti_msg_of(item)->variant
+                                          : item_names[item->kind];
+}
+
+ht_err hti_item_run(ht_actor *a, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_REPLY) {
+        hti_flight_run(a, HTI_CONTAINER(item, struct hti_flight, item));
+        return HT_OK;
+    }
+    return item->kind == HTI_ITEM_MESSAGE ? hti_msg_run(a, hti_msg_of(item))
+                                          : run_other(a, item);
+}
+
+void hti_item_free(struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_MESSAGE) {
+        ht_msg_free(hti_msg_of(item));
+    } else {
+        hti_flight_release(HTI_CONTAINER(item, struct hti_flight, item));
+    }
+}
+
+/* Casts of one link that a turn has handled in a row are counted at once. */
+struct row {
+    uint32_t via;
+    unsigned count;
+};
+
+static inline void end_row(const ht_actor *a, struct row *row)
+{
+    if (HTI_SELDOM(row->via != 0) && a->node->remote != NULL) {
+        a->node->remote->count(a->node->remote_arg, row->via, HTI_CAST_HANDLED,
+                               row->count);
+        row->via = 0;
+    }
+}
+
+static inline void
+add_to_row(const ht_actor *a, struct row *row, const ht_msg *msg)
+{
+    if (HTI_MOSTLY(msg->via == 0)) {
+        return;
+    }
+    if (msg->via != row->via) {
+        end_row(a, row);
+        *row = (struct row){.via = msg->via};
+    }
+    row->count++;
+}
+
+static HTI_RARE void fail(ht_actor *a, ht_err err)
+{
+    if (a->lifecycle == HTI_LIFECYCLE_ALIVE) {
+        hti_actor_end_failed(a, err);
+    }
+}
+
+/* What stays the same from one actor's turn to the next. */
+struct turns {
+    ht_actor *outer; /* whose callback drives this node; NULL: nobody's */
+    struct row row;
+};
+
+static void handle_item(ht_actor *a, struct hti_item *item, struct turns *turns)
+{
+    ht_err err;
+
+    /* Between two callbacks, an actor that has a pid is alive. */
+    if (HTI_SELDOM(item->pid != a->self_pid)) {
+        discharge(a, item);
+        hti_item_bounce(a->node, item);
+        return;
+    }
+    hti_thread.actor = a;
+    /* A pool or a stand-in passes its messages on, and sees to their count. */
+    if (HTI_SELDOM(item->kind != HTI_ITEM_MESSAGE ||
+                   a->role != HTI_ROLE_PLAIN)) {
+        err = run_item(a, item);
+    } else if (item->general) {
+        discharge(a, item);
+        add_to_row(a, &turns->row, hti_msg_of(item));
+        err = run_message(a, hti_msg_of(item), true);
+    } else {
+        discharge(a, item);
+        err = run_message(a, hti_msg_of(item), false);
+    }
+    hti_thread.actor = turns->outer;
+    hti_trace_clear();
+    hti_count_handled(a);
+    if (HTI_SELDOM(err != HT_OK)) {
+        fail(a, err);
+    }
+}
+
+static inline void obey(ht_actor *a)
+{
+    if (HTI_SELDOM(atomic_load(&a->control) != 0)) {
+        hti_actor_obey(a);
+    }
+}
+
+/* A tap is a control bit, so an actor without one pays nothing for it. */
+static HTI_RARE struct hti_item *obey_and_pop(ht_actor *a)
+{
+    struct hti_item *item;
+
+    hti_actor_obey(a);
+    item = hti_mailbox_pop(a);
+    if (item != NULL && hti_is_tapped(a)) {
+        hti_tap_item(a, item);
+    }
+    return item;
+}
+
+static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
+{
+    unsigned n = 0;
+
+    while (HTI_MOSTLY(!hti_thread.end_turn)) {
+        struct hti_item *item = HTI_SELDOM(atomic_load(&a->control) != 0)
+                                    ? obey_and_pop(a)
+                                    : hti_mailbox_pop(a);
+
+        if (HTI_SELDOM(item == NULL)) {
+            break;
+        }
+        handle_item(a, item, turns);
+        n++;
+        if (!hti_turn_has_time(a) || hti_mpsc_first(&a->mailbox) == NULL ||
+            n == limit || HTI_SELDOM(hti_thread.sends >= HTI_TURN_SENDS_MAX)) {
+            break;
+        }
+    }
+    end_row(a, &turns->row);
+    give_back(a);
+    obey(a);
+    return n;
+}
+
+static unsigned handle_inbox(ht_actor *a, unsigned limit, ht_actor *outer)
+{
+    unsigned n = 0;
+
+    hti_inbox_of(a)->idle = false;
+    while (!hti_thread.end_turn && hti_inbox_step_begin(a)) {
+        hti_inbox_switch(hti_inbox_of(a));
+        hti_inbox_step_end(a, outer);
+        n++;
+        if (!hti_turn_has_time(a) || n == limit) {
+            break;
+        }
+    }
+    return n;
+}
+
+/* Handles up to limit items, which is at least 1.  Returns how many. */
+static unsigned handle_some(ht_actor *a, unsigned limit, struct turns *turns)
+{
+    unsigned n = HTI_SELDOM(a->has_inbox) ? handle_inbox(a, limit, turns->outer)
+                                          : handle_mailbox(a, limit, turns);
+
+    if (HTI_SELDOM(atomic_load(&a->waiters))) {
+        hti_relation_check_writable(a);
+    }
+    return n;
+}
+
+/* This thread has lost its scheduler to a slow actor.  If the actor went back
+ * to a run queue, its next message would hold up a loop again.  So the thread
+ * stays with it while it is busy and slow.  At most as many threads do so as
+ * there are schedulers, or a busy node would get a thread for each actor. */
+static HTI_RARE void stay(ht_actor *a)
+{
+    ht_node *node = a->node;
+    struct turns turns = {.outer = hti_thread.actor};
+    bool goes_on = atomic_fetch_add(&node->staying, 1) < node->scheds_count;
+
+    while (goes_on && a->lifecycle == HTI_LIFECYCLE_ALIVE) {
+        uint64_t began_ns = hti_now(node);
+        unsigned n = 0;
+
+        do {
+            hti_thread.end_turn = false;
+            hti_thread.sends = 0;
+        } while (handle_some(a, 1, &turns) != 0 && ++n < STAY_MESSAGES);
+        atomic_fetch_add(&node->handled_apart, n);
+        goes_on = n > 0 && hti_now(node) - began_ns >= n * HTI_LONG_NS;
+    }
+    hti_thread.end_turn = true;
+    atomic_fetch_sub(&node->staying, 1);
+}
+
+/* Ends a turn in which n items were handled. */
+static void end_turn(ht_actor *a, unsigned n)
+{
+    /* A turn without an item may have run init or terminate. */
+    if (n == 0) {
+        (void)hti_turn_has_time(a);
+    }
+    if ((hti_thread.sends | a->affinity) != 0) {
+        hti_affinity_judge(a, n);
+    }
+    /* The thread does not stay with a settled actor: others wait for that. */
+    if (hti_thread.lost != NULL && hti_thread.sched_thread != NULL &&
+        !hti_thread.apart) {
+        stay(a);
+    }
+    hti_actor_let_go(a);
+}
+
+static HTI_RARE void begin_unusual_turn(struct hti_sched *s, ht_actor *a)
+{
+    if (hti_is_slow(a)) {
+        hti_slow_turn_begin(s, a);
+    }
+    if (a->lifecycle == HTI_LIFECYCLE_STARTING) {
+        hti_spawn_finish(a);
+    }
+    if (a->affinity != HTI_AFFINITY_NONE) {
+        hti_affinity_begin(a);
+    }
+}
+
+/* The actor has left the run queue of s. */
+static void begin_turn(struct hti_sched *s, ht_actor *a)
+{
+    atomic_store_explicit(
+        &s->actor_turns,
+        atomic_load_explicit(&s->actor_turns, memory_order_relaxed) + 1,
+        memory_order_relaxed);
+    /* Before the first look into the mailbox; see enum hti_run_state. */
+    atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+    if (HTI_SELDOM((atomic_load_explicit(&a->slow, memory_order_relaxed) |
+                    a->affinity) != 0 ||
+                   a->lifecycle == HTI_LIFECYCLE_STARTING)) {
+        begin_unusual_turn(s, a);
+    }
+}
+
+HTI_FLAT HTI_RARE unsigned
+hti_run_actor(struct hti_sched *s, ht_actor *a, unsigned limit)
+{
+    struct turns turns = {.outer = hti_thread.actor};
+    unsigned n;
+
+    hti_thread.sends = 0;
+    begin_turn(s, a);
+    n = handle_some(a, limit, &turns);
+    end_turn(a, n);
+    return n;
+}
+
+/* The turn that has just ended sent many messages to one actor.  If that actor
+ * waits on this scheduler, it gets the next turn, long enough to handle them.
+ * Otherwise its mailbox would fill to the limit, and each message would leave
+ * the cache before it is handled.  Its time is limited as in any other turn.
+ * Returns how many items the receiver has handled. */
+static unsigned catch_up(struct hti_sched *s)
+{
+    ht_actor *a = hti_thread.receiver;
+
+    if (hti_thread.end_turn || !hti_queue_take(s, a)) {
+        return 0;
+    }
+    return hti_run_actor(s, a, 2 * hti_thread.sends);
+}
+
+/* Ends a turn that needs more than giving up the slot.  Returns how much of the
+ * budget it has used, apart from its n items. */
+static HTI_RARE unsigned
+end_unusual_turn(struct hti_sched *s, ht_actor *a, unsigned n)
+{
+    unsigned more = 0;
+
+    end_turn(a, n);
+    if (hti_thread.sends >= HTI_TURN_SENDS_MAX && hti_thread.receiver != a) {
+        more = catch_up(s);
+    }
+    hti_thread.sends = 0;
+    /* A turn without an item must use up the budget too. */
+    hti_thread.round.empty_turns += n + more == 0;
+    return n + more == 0 ? 1 : more;
+}
+
+HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
+{
+    struct turns turns = {.outer = hti_thread.actor};
+    int64_t left = budget;
+    ht_actor *a;
+
+    hti_thread.sends = hti_thread.round.empty_turns = 0;
+    while (left > 0 && !hti_thread.end_turn && (a = hti_queue_pop(s)) != NULL) {
+        unsigned n;
+
+        begin_turn(s, a);
+        n = handle_some(a, HTI_TURN_MESSAGES, &turns);
+        left -= n;
+        /* A thread that has lost its scheduler also has end_turn set. */
+        if (HTI_SELDOM(n == 0 || (hti_thread.sends | a->affinity |
+                                  hti_thread.end_turn) != 0)) {
+            left -= end_unusual_turn(s, a, n);
+        } else {
+            hti_actor_let_go(a);
+        }
+    }
+    return (unsigned)(budget - left) - hti_thread.round.empty_turns;
+}
+
+void hti_actor_let_go(ht_actor *a)
+{
+    if (HTI_SELDOM(a->has_inbox)) {
+        hti_inbox_let_go(a);
+        return;
+    }
+    for (;;) {
+        unsigned running = HTI_RUN_RUNNING;
+
+        if (!hti_mpsc_is_empty(&a->mailbox)) {
+            break;
+        }
+        if (atomic_compare_exchange_strong(&a->run_state, &running,
+                                           HTI_RUN_IDLE)) {
+            return;
+        }
+        atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+        /* Only after a wake: an actor that keeps messages in its load would
+         * otherwise spin while it drains, or while senders wait for it. */
+        if (atomic_load(&a->control) != 0 || atomic_load(&a->waiters)) {
+            break;
+        }
+    }
+    hti_schedule_again(a);
+}

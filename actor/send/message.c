@@ -1,0 +1,599 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message.c - builds, reads and frees the messages that actors send each other.
+ * A small message keeps its header, its method name and its arguments in one
+ * allocation.  The code calls the method name "variant". */
+#include <string.h>
+
+#include "actor/call/cancel.h"
+#include "actor/call/shed.h"
+#include "actor/send/put.h"
+#include "actor/trace/trace.h"
+#include "base/data/mem_cache.h"
+#include "base/report/invalid.h"
+#include "base/text/term_mark.h"
+#include "base/text/user_mark.h"
+#include "base/text/utf8.h"
+
+/* Method names are short, and calling memcpy() would cost more than copying
+ * them inline.  Two overlapping words cover every length from one word to
+ * two. */
+#define SHORT_MAX 16
+
+/* Returns whether the bytes are ASCII. */
+static inline bool
+copy_ends(char *to, const char *from, size_t len, size_t word)
+{
+    uint64_t first = 0, last = 0;
+
+    memcpy(&first, from, word);
+    memcpy(&last, from + len - word, word);
+    memcpy(to, &first, word);
+    memcpy(to + len - word, &last, word);
+    return ((first | last) & 0x8080808080808080u) == 0;
+}
+
+/* Copies 1 to SHORT_MAX bytes, and returns whether they are ASCII. */
+static inline bool copy_short(char *to, const char *from, size_t len)
+{
+    if (len >= 4) {
+        return len >= 8 ? copy_ends(to, from, len, 8)
+                        : copy_ends(to, from, len, 4);
+    }
+    return len >= 2 ? copy_ends(to, from, len, 2) : copy_ends(to, from, 1, 1);
+}
+
+static inline void copy(char *to, const char *from, size_t len)
+{
+    if (len > SHORT_MAX) {
+        memcpy(to, from, len);
+    } else if (len > 0) {
+        (void)copy_short(to, from, len);
+    }
+}
+
+ht_err hti_view_of(ht_ref to,
+                   const char *variant,
+                   const void *args,
+                   size_t args_len,
+                   struct hti_view *ret_view)
+{
+    size_t len = variant != NULL ? strlen(variant) : 0;
+
+    if (args == NULL && args_len > 0) {
+        return HT_EINVAL;
+    }
+    if (len > HTI_VARIANT_BYTES_MAX || args_len > HTI_MESSAGE_BYTES_MAX) {
+        return HT_ETOOBIG;
+    }
+    if (!hti_utf8_valid_short(variant, len)) {
+        return HT_EINVAL;
+    }
+    /* Member by member: gcc would clear the whole struct first, by a call. */
+    ret_view->variant = (ht_bytes){variant, len};
+    ret_view->args = (ht_bytes){args, args_len};
+    ret_view->metadata = hti_thread.user;
+    ret_view->to_name = (ht_bytes){0};
+    ret_view->node = to.node;
+    ret_view->to = to.pid;
+    ret_view->from = ret_view->via = 0;
+    ret_view->push = HTI_PUSH_WITHIN_LIMITS;
+    ret_view->owner = NULL;
+    ret_view->above = NULL;
+    ret_view->input = NULL;
+    ret_view->trace = NULL;
+    if (HTI_SELDOM(hti_trace_current() != NULL)) {
+        ret_view->trace = hti_trace_current();
+    }
+    return HT_OK;
+}
+
+/* Copy bytes to *at. */
+static inline const void *put(char **at, ht_bytes bytes)
+{
+    char *to = *at;
+
+    copy(to, bytes.data, bytes.len);
+    *at += bytes.len;
+    return to;
+}
+
+static inline void put_body(char **at, ht_msg *msg)
+{
+    msg->args.data = put(at, msg->args);
+    if (msg->metadata.data != NULL) {
+        msg->metadata.data = put(at, msg->metadata);
+    }
+}
+
+static inline size_t variant_size(const struct hti_view *view)
+{
+    return (HTI_SELDOM(view->trace != NULL) ? sizeof(ht_trace) : 0) +
+           view->variant.len + 1;
+}
+
+static inline void
+put_variant(char **at, ht_msg *msg, const struct hti_view *view)
+{
+    if (HTI_SELDOM(view->trace != NULL)) {
+        msg->item.traced = true;
+        (void)put(at, (ht_bytes){view->trace, sizeof(ht_trace)});
+    }
+    msg->variant = put(at, view->variant);
+    *(*at)++ = '\0';
+}
+
+/* Sets all but the sender and the variant, as for a cast of this node without
+ * metadata. */
+static inline void begin(ht_msg *msg, size_t variant_len, ht_bytes args)
+{
+    memset((char *)msg + offsetof(ht_msg, item.kind), 0,
+           offsetof(ht_msg, from) - offsetof(ht_msg, item.kind));
+    msg->bytes = (uint32_t)(variant_len + args.len);
+    msg->args = args;
+}
+
+/* Sets all but the variant; the body is still the view's. */
+static inline void
+describe(ht_msg *msg, const struct hti_view *view, ht_ref from)
+{
+    begin(msg, view->variant.len, view->args);
+    msg->item.general = true;
+    msg->bytes += (uint32_t)view->metadata.len;
+    msg->via = view->via;
+    msg->from = from;
+    msg->metadata = view->metadata;
+}
+
+ht_msg *hti_msg_build(const struct hti_view *view,
+                      ht_ref from,
+                      const struct hti_msg_call *call)
+{
+    size_t body = view->args.len + view->metadata.len;
+    bool keep = view->owner != NULL && body > HTI_COPY_BYTES_MAX;
+    size_t name = hti_has_slash(view->to_name) ? view->to_name.len + 1 : 0;
+    size_t size = sizeof(ht_msg) + (call != NULL ? sizeof(*call) : 0) +
+                  variant_size(view) + name + (keep ? 0 : body);
+    ht_msg *msg = hti_alloc(size);
+    char *at;
+
+    if (msg == NULL) {
+        return NULL;
+    }
+    describe(msg, view, from);
+    at = (char *)(msg + 1);
+    if (call != NULL) {
+        msg->call = (struct hti_msg_call *)(void *)at;
+        *msg->call = *call;
+        msg->call->origin.term |= hti_is_term(view->args);
+        at += sizeof(*call);
+    }
+    if (keep) {
+        msg->owner = hti_buf_ref(view->owner);
+    } else {
+        put_body(&at, msg);
+    }
+    put_variant(&at, msg, view);
+    if (name > 0) {
+        /* The first NUL ends the variant, also if a peer has put it there. */
+        at -= view->variant.len - strlen(msg->variant);
+        msg->item.named = true;
+        msg->bytes += (uint32_t)name;
+        (void)put(&at, view->to_name);
+        *at = '\0';
+    }
+    return msg;
+}
+
+/* Deals with a message that was refused with err. */
+static HTI_RARE ht_err resend_or_free(
+    ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg, ht_err err)
+{
+    if (err == HT_ENOPROC) {
+        err = hti_mailbox_resend(node, pid, name, msg);
+    }
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+static inline ht_err
+send_or_free(ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+    ht_err err;
+
+    msg->from = hti_sender(node);
+    err =
+        a != NULL ? hti_put(a, pid, &msg->item, msg->bytes, NULL) : HT_ENOPROC;
+    return HTI_MOSTLY(err == HT_OK) ? err
+                                    : resend_or_free(node, pid, name, msg, err);
+}
+
+ht_err hti_cast_local(ht_node *node, const struct hti_view *view)
+{
+    ht_msg *msg = hti_msg_build(view, (ht_ref){0}, NULL);
+
+    return msg != NULL ? send_or_free(node, view->to, view->to_name, msg)
+                       : HT_ENOMEM;
+}
+
+/* Builds the usual kind of cast, which has a short ASCII method name and small
+ * arguments.  Returns NULL for any other cast, or if the thread has no cached
+ * block. */
+static inline ht_msg *build_small(const char *variant, ht_bytes args)
+{
+    size_t len = strlen(variant);
+    ht_msg *msg = len - 1 < SHORT_MAX
+                      ? hti_cache_take(sizeof(*msg) + args.len + len + 1)
+                      : NULL;
+    char *body;
+
+    if (HTI_SELDOM(msg == NULL)) {
+        return NULL;
+    }
+    body = (char *)(msg + 1);
+    if (HTI_SELDOM(!copy_short(body + args.len, variant, len))) {
+        hti_free(msg);
+        return NULL;
+    }
+    body[args.len + len] = '\0';
+    begin(msg, len, (ht_bytes){body, args.len});
+    msg->variant = body + args.len;
+    copy(body, args.data, args.len);
+    return msg;
+}
+
+static HTI_FLAT HTI_RARE ht_err cast_by_view(ht_node *node,
+                                             ht_ref to,
+                                             const char *variant,
+                                             const void *args,
+                                             size_t args_len)
+{
+    struct hti_view view;
+    ht_err err = node != NULL ? hti_view_of(to, variant, args, args_len, &view)
+                              : HT_EINVAL;
+
+    return err == HT_OK ? hti_cast_view(node, &view) : err;
+}
+
+/* If this were inlined, a cast to another node would save its registers. */
+static HTI_FLAT HTI_RARE ht_err cast_small(ht_node *node,
+                                           ht_ref to,
+                                           const char *variant,
+                                           const void *args,
+                                           size_t args_len)
+{
+    ht_msg *msg = build_small(variant, (ht_bytes){args, args_len});
+
+    to.node = node->local_handle; /* as it was, without keeping it */
+    return HTI_MOSTLY(msg != NULL)
+               ? send_or_free(node, to.pid, (ht_bytes){0}, msg)
+               : cast_by_view(node, to, variant, args, args_len);
+}
+
+ht_err ht_cast(ht_node *node,
+               ht_ref to,
+               const char *variant,
+               const void *args,
+               size_t args_len)
+{
+    if (node == NULL || !hti_is_local(node, to) || hti_may_be_dead(node) ||
+        hti_trace_current() != NULL || hti_thread.user.len != 0 ||
+        variant == NULL || args_len > HTI_SMALL_MAX) {
+        return cast_by_view(node, to, variant, args, args_len);
+    }
+    if (HTI_SELDOM(args == NULL)) {
+        return args_len == 0 ? cast_small(node, to, variant, "", 0) : HT_EINVAL;
+    }
+    return cast_small(node, to, variant, args, args_len);
+}
+
+ht_err
+hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model)
+{
+    char *at;
+
+    describe(ret_model, view, from);
+    ret_model->owner =
+        hti_buf_new(variant_size(view) + view->args.len + view->metadata.len);
+    if (ret_model->owner == NULL) {
+        return HT_ENOMEM;
+    }
+    at = (char *)ret_model->owner->data;
+    put_body(&at, ret_model);
+    put_variant(&at, ret_model, view);
+    return HT_OK;
+}
+
+ht_msg *hti_msg_share(const ht_msg *model)
+{
+    ht_msg *msg = hti_alloc(sizeof(*msg));
+
+    if (msg != NULL) {
+        *msg = *model;
+        hti_buf_ref(msg->owner);
+    }
+    return msg;
+}
+
+ht_msg *hti_msg_copy_open(const ht_msg *msg, ht_call call)
+{
+    const struct hti_view view = {
+        .variant = {msg->variant, strlen(msg->variant)},
+        .args = msg->args,
+        .trace = hti_trace_current(),
+        .metadata = msg->metadata};
+    ht_msg *copy = hti_msg_build(&view, msg->from, msg->call);
+
+    if (copy != NULL && copy->call != NULL) {
+        copy->item.opened = true;
+        copy->call->origin = (struct hti_origin){.tag = call.id};
+    }
+    return copy;
+}
+
+ht_err ht_msg_new(const char *variant,
+                  const void *args,
+                  size_t args_len,
+                  ht_msg **ret_msg)
+{
+    struct hti_view view;
+    ht_msg *msg;
+    ht_err err = hti_view_of((ht_ref){0}, variant, args, args_len, &view);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    msg = hti_msg_build(&view, (ht_ref){0}, NULL);
+    if (msg == NULL) {
+        return HT_ENOMEM;
+    }
+    *ret_msg = msg;
+    return HT_OK;
+}
+
+ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
+{
+    struct hti_buf *block;
+
+    if (msg == NULL || (data == NULL && len > 0)) {
+        return HT_EINVAL;
+    }
+    if (len > HTI_MESSAGE_BYTES_MAX) {
+        return HT_ETOOBIG;
+    }
+    /* A key that a client has chosen must not pass for its user. */
+    if (hti_user_of((ht_bytes){data, len}) != NULL) {
+        return HT_EINVAL;
+    }
+    block = hti_buf_new(len);
+    if (block == NULL) {
+        return HT_ENOMEM;
+    }
+    if (len > 0) {
+        memcpy(block->data, data, len);
+    }
+    /* The args of a message that the user has made are in the message. */
+    hti_buf_unref(msg->owner);
+    msg->owner = block;
+    msg->bytes += (uint32_t)(len - msg->metadata.len);
+    msg->metadata = (ht_bytes){block->data, len};
+    return HT_OK;
+}
+
+void ht_msg_free(ht_msg *msg)
+{
+    if (msg != NULL) {
+        if (msg->owner != NULL) {
+            hti_buf_unref(msg->owner);
+        }
+        hti_free(msg);
+    }
+}
+
+const char *ht_msg_variant(const ht_msg *msg)
+{
+    return msg->variant;
+}
+
+ht_bytes ht_msg_args(const ht_msg *msg)
+{
+    return msg->args;
+}
+
+ht_bytes ht_msg_metadata(const ht_msg *msg)
+{
+    return hti_without_user(msg->metadata);
+}
+
+ht_ref ht_msg_from(const ht_msg *msg)
+{
+    return msg->from.pid != 0 ? msg->from : (ht_ref){0};
+}
+
+/* ---- handling ----------------------------------------------------------- */
+
+void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
+{
+    if (msg->call != NULL && !msg->item.opened) {
+        hti_origin_answer(node, &msg->call->origin, err,
+                          err == HT_ENOPROC ? "actor ended" : "",
+                          (ht_bytes){0});
+    }
+    if (msg->via != 0 && node->remote != NULL) {
+        node->remote->count(
+            node->remote_arg, msg->via,
+            err == HT_EOVERLOAD ? HTI_CAST_DROPPED : HTI_CAST_ENDED, 1);
+    }
+    ht_msg_free(msg);
+}
+
+void hti_msg_drop(ht_actor *a, ht_msg *msg)
+{
+    hti_count_dropped(a);
+    hti_msg_bounce(a->node, msg, HT_EOVERLOAD);
+}
+
+/* The sender of a cast gets no error, so only the log can tell of it. */
+static HTI_RARE void log_unknown_method(ht_actor *a, const ht_msg *msg)
+{
+    char method[64], why[160];
+
+    hti_utf8_copy_printable(method, sizeof(method), msg->variant,
+                            strlen(msg->variant));
+    (void)hti_utf8_format(why, sizeof(why),
+                          "the service of actor %llu has no method %s that "
+                          "takes a cast",
+                          (unsigned long long)a->self_pid, method);
+    ht_log_mistake(a->node, "cast", why);
+}
+
+ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
+{
+    if (err == HT_OK) {
+        hti_answer_keep(a, call);
+    } else if (!hti_is_refusal(err)) {
+        return err;
+    } else if (call.id != 0) {
+        (void)ht_reply_error(a, call, err, "");
+    } else {
+        hti_count_dropped(a);
+        if (err == HT_ENOVARIANT && a->behavior->service != NULL) {
+            log_unknown_method(a, msg);
+        }
+        hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
+                "pid=%llu variant=\"%s\" err=%s",
+                (unsigned long long)a->self_pid, msg->variant, ht_errname(err));
+    }
+    return HT_OK;
+}
+
+ht_err hti_expired(const struct hti_origin *origin)
+{
+    return origin->node == 0 ? HT_ETIMEDOUT : HT_EEXPIRED;
+}
+
+/* Returns the error for a call that has waited too long, or HT_OK. */
+static HTI_RARE ht_err judge_wait(ht_actor *a,
+                                  const struct hti_msg_call *call,
+                                  uint64_t now_ns)
+{
+    if (hti_shed_refuses(a, NULL, call, now_ns)) {
+        return HT_EOVERLOAD;
+    }
+    if (call->deadline_ns <= now_ns) {
+        atomic_fetch_add(&a->node->calls_skipped, 1);
+        return hti_expired(&call->origin);
+    }
+    return HT_OK;
+}
+
+/* HT_OK: the call is to be handled; else the error to answer with. */
+static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
+{
+    if (call->deadline_ns != UINT64_MAX) {
+        /* Read the clock: handlers of this turn may have taken long. */
+        uint64_t now_ns = hti_recent(a->node);
+        ht_err err = HTI_SELDOM(hti_shed_is_due(a, call, now_ns))
+                         ? judge_wait(a, call, now_ns)
+                         : HT_OK;
+
+        if (err != HT_OK) {
+            return err;
+        }
+    }
+    /* An actor may give a lease or a name back to the store, and end. */
+    if (!hti_origin_waits(a->node, &call->origin) &&
+        (call->origin.node != 0 || (a->flags & HTI_ACTOR_SYSTEM) == 0)) {
+        atomic_fetch_add(&a->node->calls_skipped, 1);
+        return HT_ECANCELLED;
+    }
+    return HT_OK;
+}
+
+bool hti_msg_has_ended(ht_actor *a, const ht_msg *copy)
+{
+    ht_call call = {copy->call != NULL ? copy->call->origin.tag : 0};
+
+    if (copy->call == NULL || ht_call_left_ms(a, call) != 0) {
+        return false;
+    }
+    /* Others are closed at their deadline. */
+    if (copy->call->deadline_ns == UINT64_MAX) {
+        (void)ht_reply_error(a, call, HT_ECANCELLED, "");
+    }
+    return true;
+}
+
+/* hti_msg_open() of a call, without tracing. */
+static inline bool open_call(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
+{
+    ht_err err;
+
+    if (msg->item.opened) {
+        ret_call->id = msg->call->origin.tag;
+        return !hti_msg_has_ended(a, msg);
+    }
+    err = is_late(a, msg->call);
+    if (err != HT_OK) {
+        hti_origin_answer(a->node, &msg->call->origin, err,
+                          err == HT_EOVERLOAD ? HTI_OVERLOAD_TEXT : "",
+                          (ht_bytes){0});
+        return false;
+    }
+    err = hti_answer_open(a, msg->call, ret_call);
+    if (err != HT_OK) {
+        hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
+    }
+    return err == HT_OK;
+}
+
+bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
+{
+    hti_trace_enter(hti_msg_trace(msg));
+    if (msg->call == NULL) {
+        ret_call->id = 0;
+        return true;
+    }
+    if (!open_call(a, msg, ret_call)) {
+        return false;
+    }
+    if (msg->item.traced && !msg->item.opened) {
+        hti_answer_trace(a, *ret_call, msg);
+    }
+    return true;
+}
+
+static inline ht_err run_call(ht_actor *a, const ht_msg *msg, ht_call call)
+{
+    ht_err err =
+        a->behavior->handle != NULL ? hti_handle(a, msg, call) : HT_ENOVARIANT;
+
+    return hti_msg_handled(a, msg, call, err);
+}
+
+HTI_FLAT ht_err hti_call_run(ht_actor *a, const ht_msg *msg)
+{
+    ht_call call;
+
+    return open_call(a, msg, &call) ? run_call(a, msg, call) : HT_OK;
+}
+
+ht_err hti_traced_run(ht_actor *a, const ht_msg *msg)
+{
+    ht_call call;
+    ht_span *span;
+    ht_err err;
+
+    if (!hti_msg_open(a, msg, &call)) {
+        return HT_OK;
+    }
+    if (msg->call != NULL) {
+        return run_call(a, msg, call);
+    }
+    span = hti_span_of_handler(a, msg, HTI_SPAN_CAST);
+    err = hti_cast_run(a, msg);
+    hti_span_end(span, err);
+    return err;
+}

@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pause.c - pauses an actor whose forwarded cast has found its destination full
+ * (pause.h). */
+#include "actor/send/pause.h"
+
+#include "actor/call/cancel.h"
+#include "actor/event/relation.h"
+#include "actor/event/timer.h"
+#include "actor/registry/directory.h"
+
+/* ---- jams --------------------------------------------------------------- */
+
+/* Actors that forward to each other can all pause, each for the next.  One cast
+ * for each timeout would never make room in such a cycle, so after a timeout
+ * the actor forwards its whole backlog.  But the target may only be slow, and
+ * an actor cannot see that of another node.  So it does this only after the
+ * first, second, fourth and so on of the timeouts in a row, which lets a slow
+ * target catch up. */
+static void note_timeout(ht_actor *a, struct hti_jam *jam)
+{
+    jam->timeouts++;
+    jam->seen_ns = hti_now(a->node);
+    if ((jam->timeouts & (jam->timeouts - 1)) == 0) {
+        jam->free_casts = (uint32_t)HTI_LOAD_MESSAGES(atomic_load(&a->load));
+    }
+}
+
+/* Returns whether the actor goes on although a target is full.  A jam is over
+ * when no target has been full for the length of a timeout. */
+static bool skips_pause(ht_node *node, struct hti_jam *jam, uint32_t timeout_ms)
+{
+    uint64_t now_ns = hti_now(node);
+
+    if (now_ns - jam->seen_ns > timeout_ms * UINT64_C(1000000)) {
+        *jam = (struct hti_jam){0};
+    }
+    jam->seen_ns = now_ns;
+    if (jam->free_casts == 0) {
+        return false;
+    }
+    jam->free_casts--;
+    return true;
+}
+
+/* ---- the pause ---------------------------------------------------------- */
+
+static struct hti_relation_key key_of(const ht_actor *a)
+{
+    return (struct hti_relation_key){HTI_RELATION_WRITABLE, ht_self(a),
+                                     hti_inbox_of(a)->paused_for,
+                                     HTI_WRITABLE_OF_PAUSE};
+}
+
+static void stop(ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    const struct hti_relation_key key = key_of(a);
+
+    hti_timer_stop(a, in->pause);
+    in->pause = NULL;
+    (void)hti_relation_remove(a->node, &key, false);
+    if (in->held) {
+        hti_inbox_look_again(a);
+    }
+}
+
+/* An actor waits for one target only.  If another is still full afterwards, the
+ * next cast to it starts the next pause.  Without memory there is no pause. */
+static void start(ht_actor *self, ht_ref target, uint32_t timeout_ms)
+{
+    struct hti_relation_key key;
+    struct hti_inbox *in;
+
+    if (self->lifecycle == HTI_LIFECYCLE_ENDING ||
+        ht_ref_equal(target, ht_self(self)) ||
+        hti_inbox_attach(self) != HT_OK) {
+        return;
+    }
+    in = hti_inbox_of(self);
+    if (in->pause != NULL || skips_pause(self->node, &in->jam, timeout_ms) ||
+        hti_timer_new(self, hti_deadline(self->node, timeout_ms), 0,
+                      &in->pause) != HT_OK) {
+        return;
+    }
+    in->paused_for = target;
+    key = key_of(self);
+    if (hti_relation_await_room(self->node, &key) != HT_OK) {
+        stop(self);
+    }
+}
+
+static struct hti_timer *timer_of(struct hti_item *item)
+{
+    return HTI_CONTAINER(item, struct hti_timer, item);
+}
+
+static struct hti_relation *relation_of(struct hti_item *item)
+{
+    return HTI_CONTAINER(item, struct hti_relation, item);
+}
+
+/* Only the actor itself cancels its waits for room, so it needs no lock to see
+ * that one is of an earlier pause. */
+bool hti_pause_is_ended_by(const ht_actor *a, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_SIGNAL) {
+        const struct hti_relation *r = relation_of(item);
+
+        return r->kind == HTI_RELATION_WRITABLE &&
+               r->id == HTI_WRITABLE_OF_PAUSE && !r->cancelled;
+    }
+    return item->kind == HTI_ITEM_TIMER &&
+           timer_of(item) == hti_inbox_of(a)->pause;
+}
+
+void hti_pause_end(ht_actor *a, struct hti_item *item)
+{
+    struct hti_jam *jam = &hti_inbox_of(a)->jam;
+
+    if (item->kind == HTI_ITEM_TIMER) {
+        note_timeout(a, jam);
+    } else {
+        *jam = (struct hti_jam){0};
+    }
+    stop(a);
+    if (item->kind == HTI_ITEM_TIMER) {
+        hti_timer_bounce(timer_of(item));
+    } else {
+        hti_relation_bounce(a->node, relation_of(item));
+    }
+}
+
+/* Whatever calls the program waits, because it must not pass the messages that
+ * its sender has sent before. */
+static bool passes_pause(const ht_actor *a, struct hti_item *item)
+{
+    if (item->pid != a->self_pid || hti_pause_is_ended_by(a, item)) {
+        return true;
+    }
+    if (item->kind == HTI_ITEM_SIGNAL) {
+        return hti_relation_is_fatal(a, relation_of(item));
+    }
+    return item->kind == HTI_ITEM_TIMER ? hti_timer_is_silent(timer_of(item))
+                                        : hti_cancel_record_is_silent(item);
+}
+
+HTI_RARE struct hti_item *hti_pause_take(ht_actor *a)
+{
+    struct hti_item *item = hti_inbox_look_ahead(a, passes_pause);
+
+    if (item == NULL || item->pid != a->self_pid ||
+        !hti_pause_is_ended_by(a, item)) {
+        return item;
+    }
+    hti_pause_end(a, item);
+    return hti_inbox_of(a)->held ? hti_inbox_take_unheld(a) : hti_inbox_take(a);
+}
+
+/* ---- the cast ----------------------------------------------------------- */
+
+static ht_err put(ht_node *node, uint64_t pid, ht_msg *msg, bool *ret_full)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+
+    if (a == NULL) {
+        return HT_ENOPROC;
+    }
+    return hti_is_flooded(a, 1) ? HT_EBUSY
+                                : hti_mailbox_take(a, pid, msg, ret_full);
+}
+
+/* These two set *ret_full to the target if it is full. */
+static ht_err
+cast_local(ht_node *node, const struct hti_view *view, ht_ref *ret_full)
+{
+    ht_msg *msg = hti_msg_build(view, hti_sender(node), NULL);
+    uint64_t pid = view->to;
+    bool full = false;
+    ht_err err = msg != NULL ? put(node, pid, msg, &full) : HT_ENOMEM;
+
+    if (err == HT_ENOPROC) {
+        pid = hti_successor_of(node, pid, view->to_name);
+        err = put(node, pid, msg, &full);
+    }
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    if (full || err == HT_EBUSY) {
+        *ret_full = (ht_ref){node->local_handle, pid};
+    }
+    return err;
+}
+
+static ht_err
+cast_remote(ht_node *node, struct hti_view *view, ht_ref *ret_full)
+{
+    bool waits = hti_sender_waits;
+    ht_err err;
+
+    hti_sender_waits = true; /* only the second try can be a refusal */
+    err = hti_cast_view(node, view);
+    hti_sender_waits = waits;
+    if (err != HT_EBUSY) {
+        return err;
+    }
+    *ret_full = (ht_ref){view->node, view->to};
+    if (view->to == 0) {
+        ret_full->pid = hti_rt_name_on(node, view->node, view->to_name);
+    }
+    view->push = HTI_PUSH_PAST_LINK;
+    return hti_cast_view(node, view);
+}
+
+ht_err hti_cast_above(ht_node *node, struct hti_view *view, ht_ref *ret_full)
+{
+    return view->node == node->local_handle ? cast_local(node, view, ret_full)
+                                            : cast_remote(node, view, ret_full);
+}
+
+ht_err
+hti_cast_or_pause(ht_actor *self, struct hti_view *view, uint32_t timeout_ms)
+{
+    ht_ref full = {0};
+    ht_err err = hti_cast_above(self->node, view, &full);
+
+    if (full.node != 0) {
+        start(self, full, timeout_ms);
+    }
+    return err;
+}

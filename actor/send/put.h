@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* put.h - the fast path that puts an item into a mailbox.  Every message passes
+ * through it, so it is inline.
+ *
+ * The load of a mailbox counts its messages and bytes.  A sender first adds its
+ * item to the load, which is called charging, and then checks the limits. */
+#ifndef HTI_ACTOR_SEND_PUT_H
+#define HTI_ACTOR_SEND_PUT_H
+
+#include "actor/mailbox/mailbox.h"
+#include "actor/sched/affinity.h"
+#include "actor/sched/run_queue.h"
+
+/* Subtracts the charge of an item that was not queued after all. */
+void hti_uncharge(ht_actor *actor, uint64_t charge);
+/* Refuses a charged item because the actor is draining.  Returns HT_ENOPROC. */
+ht_err hti_turn_away(ht_actor *actor, uint64_t charge);
+/* Handles a charged item that has found the mailbox full: refuses it, drops a
+ * message, or queues it anyway. */
+ht_err hti_overflow(ht_actor *actor,
+                    uint64_t pid,
+                    struct hti_item *item,
+                    uint64_t bytes,
+                    bool *full);
+
+static inline void hti_push(ht_actor *a, uint64_t pid, struct hti_item *item)
+{
+    item->pid = pid;
+    hti_mpsc_push(&a->mailbox, &item->node);
+    if (hti_actor_alert(a)) {
+        hti_schedule_inline(a);
+    }
+}
+
+/* Queues an item that counts as one message of that many bytes.  If full is
+ * NULL, a full mailbox refuses the item.  Otherwise it accepts the item, and
+ * *full is set. */
+static inline ht_err hti_put(ht_actor *a,
+                             uint64_t pid,
+                             struct hti_item *item,
+                             uint64_t bytes,
+                             bool *full)
+{
+    uint64_t charge = HTI_LOAD_MESSAGE + bytes;
+    uint64_t load = atomic_fetch_add(&a->load, charge);
+
+    if (full == NULL && HTI_LOAD_MESSAGES(load) >= HTI_AFFINITY_MESSAGES) {
+        hti_affinity_count(a, 1);
+    }
+    /* Look after the charge was added: so either the runner of a draining actor
+     * sees the charge and goes on, or the message is refused here. */
+    if (HTI_SELDOM(atomic_load(&a->control) & HTI_CONTROL_DRAIN)) {
+        return hti_turn_away(a, charge);
+    }
+    if (HTI_SELDOM(hti_is_full(a, load, bytes))) {
+        return hti_overflow(a, pid, item, bytes, full);
+    }
+    hti_push(a, pid, item);
+    return HT_OK;
+}
+
+#endif /* HTI_ACTOR_SEND_PUT_H */

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* birth.h - what the runtime keeps about an actor that was spawned as a kind
+ * (hardtack/kind.h), and how such an actor is held after its init.
+ *
+ * Thread: the actor's runner.  Lifetime: until the actor has ended. */
+#ifndef HTI_ACTOR_STATE_BIRTH_H
+#define HTI_ACTOR_STATE_BIRTH_H
+
+#include "actor/state/state.h"
+
+/* If a supervised child shuts down with a linked actor, its reason begins with
+ * this.  Its deputy would otherwise take that for the end of its node. */
+#define HTI_LINKED_SHUTDOWN "a linked actor has shut down: "
+
+struct hti_kind_birth {
+    const char *kind;
+    ht_bytes args;
+    ht_ref spawner; /* none: no actor of the program has spawned it */
+    /* The spawner is a supervisor's deputy (supervise/deputy.h).  The actor
+     * ends when their link reports the deputy's end, even if it traps exits. */
+    bool supervised;
+    /* The spawner can convert the arguments and try again, so the failure of
+     * init is not logged: see ht_spawn_expect(). */
+    bool is_convertible;
+    bool is_vouched;      /* see ht_remote_spec.vouched */
+    uint32_t shutdown_ms; /* that its supervisor gives it; 0: not known */
+    /* Frees the record.  It runs before anybody is told of the actor's end. */
+    void (*end)(struct hti_kind_birth *birth);
+};
+
+/* Spawns an actor from a callback, and runs its init at once.  The caller stays
+ * the runner of the new actor, which therefore gets no turn and cannot end
+ * until the caller passes it to hti_actor_let_go().  spec has passed
+ * hti_spec_check(), has no link, and names the caller's scheduler if any. Takes
+ * ownership of birth even after an error, and fails as ht_spawn(). */
+ht_err hti_spawn_held(ht_node *node,
+                      const ht_actor_spec *spec,
+                      struct hti_kind_birth *birth,
+                      ht_actor **ret_actor);
+/* Returns HT_EINVAL, and logs why, if ht_spawn() would refuse the spec. */
+ht_err hti_spec_check(ht_node *node, const ht_actor_spec *spec);
+
+#endif /* HTI_ACTOR_STATE_BIRTH_H */

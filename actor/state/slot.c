@@ -1,0 +1,493 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* slot.c - allocates and reuses slots.  A slot is an entry in the node's table
+ * of actors, and holds one actor at a time.
+ *
+ * A slot enters the free list as soon as its actor has ended.  At that time a
+ * thread may still be working on the slot, because messages for the old actor
+ * may still arrive and must be rejected.  So a free slot is reused only if its
+ * run state can be changed from IDLE to RUNNING, which shows that no other
+ * thread is working on it.
+ *
+ * Each scheduler has a free list of its own, so that spawns and exits on
+ * different cores share no lock.  A slot returns to the list of the thread on
+ * which its actor has ended, and is reused first, while it is in the cache.  A
+ * thread whose list is empty takes slots from the other lists before it lets
+ * the table grow. */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/registry/directory.h"
+#include "actor/run/wait.h"
+#include "actor/sched/sched.h"
+#include "actor/state/slot.h"
+
+#define BUSY_MAX   64 /* how many busy slots a search of a free list passes */
+#define REFILL_MAX 64 /* how many slots it takes from another list at once */
+
+/* Returns the scheduler whose list and counters this thread uses. */
+static struct hti_sched *near(const ht_node *node)
+{
+    return hti_thread.node == node || hti_thread.lost == node ? hti_thread.sched
+                                                              : node->scheds;
+}
+
+static ht_actor *first_free(const struct hti_sched *s)
+{
+    return atomic_load_explicit(&s->free_slots, memory_order_relaxed);
+}
+
+static void set_first_free(struct hti_sched *s, ht_actor *a)
+{
+    atomic_store_explicit(&s->free_slots, a, memory_order_relaxed);
+}
+
+/* Adds a chain of slots to the front of the free list. */
+static void put_free(struct hti_sched *s, ht_actor *first, ht_actor *last)
+{
+    hti_spin_lock(&s->slots_lock);
+    last->next_free = first_free(s);
+    set_first_free(s, first);
+    hti_spin_unlock(&s->slots_lock);
+}
+
+static void slot_init(ht_node *node, ht_actor *a)
+{
+    memset((void *)a, 0, sizeof(*a));
+    a->node = node;
+    a->generation = node->first_generation - 1;
+    a->lifecycle = HTI_LIFECYCLE_FREE;
+    a->next_free = a + 1;
+    atomic_init(&a->run_state, HTI_RUN_IDLE);
+    hti_mpsc_init(&a->mailbox);
+    LIST_INIT(&a->flights);
+    LIST_INIT(&a->relations);
+}
+
+/* Adds a chunk of slots to the table, and to the free list of s.  Returns false
+ * if memory is short or the table is full. */
+static HTI_RARE bool grow(struct hti_sched *s)
+{
+    ht_node *node = s->node;
+    ht_actor *chunk =
+        aligned_alloc(_Alignof(ht_actor), HTI_SLOT_CHUNK * sizeof(*chunk));
+    uint32_t count;
+
+    if (chunk == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; i < HTI_SLOT_CHUNK; i++) {
+        slot_init(node, &chunk[i]);
+    }
+    pthread_mutex_lock(&node->lock);
+    count = atomic_load_explicit(&node->slots_count, memory_order_relaxed);
+    if (count + HTI_SLOT_CHUNK > HTI_INDEX_MAX) {
+        pthread_mutex_unlock(&node->lock);
+        free(chunk);
+        return false;
+    }
+    for (uint32_t i = 0; i < HTI_SLOT_CHUNK; i++) {
+        chunk[i].index = count + i + 1;
+    }
+    atomic_store(&node->slots[count / HTI_SLOT_CHUNK], chunk);
+    atomic_store(&node->slots_count, count + HTI_SLOT_CHUNK);
+    pthread_mutex_unlock(&node->lock);
+    put_free(s, chunk, &chunk[HTI_SLOT_CHUNK - 1]);
+    return true;
+}
+
+/* Moves some free slots of another scheduler to s. */
+static HTI_RARE void refill(struct hti_sched *s, struct hti_sched *from)
+{
+    ht_actor *first, *last;
+
+    hti_spin_lock(&from->slots_lock);
+    first = last = first_free(from);
+    for (int n = 1; n < REFILL_MAX && last != NULL && last->next_free != NULL;
+         n++) {
+        last = last->next_free;
+    }
+    set_first_free(from, last != NULL ? last->next_free : NULL);
+    hti_spin_unlock(&from->slots_lock);
+    if (first != NULL) {
+        put_free(s, first, last);
+    }
+}
+
+static bool claim(ht_actor *a)
+{
+    unsigned idle = HTI_RUN_IDLE;
+
+    return atomic_compare_exchange_strong(&a->run_state, &idle,
+                                          HTI_RUN_RUNNING);
+}
+
+/* Takes the first idle slot from the free list of s, or returns NULL. */
+static ht_actor *take_free(struct hti_sched *s)
+{
+    ht_actor *a, *before = NULL;
+
+    hti_spin_lock(&s->slots_lock);
+    a = first_free(s);
+    for (int busy = 1; a != NULL && !claim(a); busy++) {
+        before = a;
+        a = busy < BUSY_MAX ? a->next_free : NULL;
+    }
+    if (a != NULL && before != NULL) {
+        before->next_free = a->next_free;
+    } else if (a != NULL) {
+        set_first_free(s, a->next_free);
+    }
+    hti_spin_unlock(&s->slots_lock);
+    return a;
+}
+
+ht_actor *hti_slot_take(ht_node *node)
+{
+    struct hti_sched *s = near(node);
+    ht_actor *a = take_free(s);
+
+    for (unsigned i = 1; a == NULL && i < node->scheds_count; i++) {
+        struct hti_sched *other =
+            &node->scheds[(s->index + i) % node->scheds_count];
+
+        if (first_free(other) != NULL) {
+            refill(s, other);
+            a = take_free(s);
+        }
+    }
+    while (a == NULL && grow(s)) {
+        a = take_free(s);
+    }
+    if (a != NULL) {
+        a->generation++;
+        hti_slot_activate(a);
+    }
+    return a;
+}
+
+void hti_slot_give_back(ht_actor *a)
+{
+    assert(a->self_pid == 0 && a->lifecycle == HTI_LIFECYCLE_FREE);
+    /* A slot that has used all its pids is retired, so that no pid repeats. */
+    if (HTI_MOSTLY(a->generation != UINT32_MAX)) {
+        put_free(near(a->node), a, a);
+    }
+}
+
+void hti_actors_count_spawn(ht_node *node)
+{
+    atomic_fetch_add(&near(node)->spawned, 1);
+}
+
+void hti_actors_count_end(ht_node *node)
+{
+    atomic_fetch_add(&near(node)->ended, 1);
+}
+
+/* The ends are read first, so the result is too high rather than too low. */
+uint64_t hti_actors_count(const ht_node *node)
+{
+    uint64_t count = 0;
+
+    for (unsigned i = 0; i < node->scheds_count; i++) {
+        count -= atomic_load(&node->scheds[i].ended);
+    }
+    for (unsigned i = 0; i < node->scheds_count; i++) {
+        count += atomic_load(&node->scheds[i].spawned);
+    }
+    return count;
+}
+
+bool hti_slot_is_idle(const ht_actor *a)
+{
+    return HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
+           atomic_load(&a->answers_open) == 0 &&
+           atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
+}
+
+void hti_slots_each_active(ht_node *node,
+                           void (*fn)(const ht_actor *actor, void *arg),
+                           void *arg)
+{
+    uint32_t count = atomic_load(&node->slots_count);
+
+    for (uint32_t from = 0; from < count; from += HTI_SLOT_CHUNK) {
+        _Atomic bool *active = &node->active[from / HTI_SLOT_CHUNK];
+        bool busy = false;
+        const ht_actor *a;
+
+        if (!atomic_load(active)) {
+            continue;
+        }
+        /* First unmark, then look: so either the next wake marks it again, or
+         * we see that wake, or the load that it has left. */
+        atomic_store(active, false);
+        a = atomic_load(&node->slots[from / HTI_SLOT_CHUNK]);
+        for (uint32_t end = atomic_load(&node->slots_count), i = from;
+             i < end && i < from + HTI_SLOT_CHUNK; i++, a++) {
+            busy |= atomic_load(&a->run_state) != HTI_RUN_IDLE;
+            if (atomic_load(&a->load) != 0) {
+                busy = true;
+                fn(a, arg);
+            }
+        }
+        if (busy) {
+            atomic_store(active, true);
+        }
+    }
+}
+
+/* ---- stand-ins ---------------------------------------------------------- */
+
+struct stand_in_chunk {
+    _Atomic(ht_actor *) slots[HTI_SLOT_CHUNK];
+};
+
+/* The slots of one process's stand-ins, by the index in their pids. */
+struct hti_stand_ins {
+    uint32_t chunks_used; /* (lock) all later chunks are NULL */
+    _Atomic(struct stand_in_chunk *) chunks[HTI_SLOT_CHUNKS_MAX];
+};
+
+ht_actor *hti_slot_of_stand_in(const ht_node *node, uint64_t pid)
+{
+    uint32_t index = (uint32_t)pid & HTI_INDEX_MAX;
+    const struct hti_stand_ins *table = node->stand_ins[hti_pid_process(pid)];
+    const struct stand_in_chunk *chunk =
+        table != NULL ? table->chunks[index / HTI_SLOT_CHUNK] : NULL;
+
+    return chunk != NULL ? chunk->slots[index % HTI_SLOT_CHUNK] : NULL;
+}
+
+bool hti_slot_lend(ht_actor *a, uint64_t pid)
+{
+    uint32_t index = (uint32_t)pid & HTI_INDEX_MAX, at = index / HTI_SLOT_CHUNK;
+    struct hti_stand_ins *table = a->node->stand_ins[hti_pid_process(pid)];
+    struct stand_in_chunk *chunk;
+
+    if (table == NULL) {
+        table = calloc(1, sizeof(*table));
+        a->node->stand_ins[hti_pid_process(pid)] = table;
+    }
+    if (table == NULL) {
+        return false;
+    }
+    chunk = table->chunks[at];
+    if (chunk == NULL) {
+        chunk = calloc(1, sizeof(*chunk));
+        table->chunks[at] = chunk;
+    }
+    if (chunk == NULL) {
+        return false;
+    }
+    table->chunks_used = at < table->chunks_used ? table->chunks_used : at + 1;
+    chunk->slots[index % HTI_SLOT_CHUNK] = a;
+    return true;
+}
+
+static void stand_ins_free(struct hti_stand_ins *table)
+{
+    for (uint32_t i = 0; table != NULL && i < table->chunks_used; i++) {
+        free(table->chunks[i]);
+    }
+    free(table);
+}
+
+HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
+{
+    const struct hti_parent_ops *ops = hti_parent_ops_of(node);
+    uint64_t next;
+
+    if (ops == NULL) {
+        return 0;
+    }
+    if (name.data != NULL) {
+        hti_directory_await(node->directory);
+    }
+    next = name.data != NULL
+               ? hti_directory_find(node->directory, name.data, name.len)
+               : ops->successor(node->parent_arg, pid);
+    return next != pid ? next : 0;
+}
+
+/* ---- keeping an actor from ending --------------------------------------- */
+
+ht_actor *hti_actor_lock(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = pid != 0 ? hti_slot_of(node, pid) : NULL;
+
+    if (a == NULL) {
+        return NULL;
+    }
+    hti_spin_lock(&a->life);
+    if (atomic_load_explicit(&a->pid, memory_order_acquire) != pid) {
+        hti_spin_unlock(&a->life);
+        return NULL;
+    }
+    return a;
+}
+
+bool hti_actor_tie(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+
+    /* The mark may be that of the slot's next actor, so look again. */
+    if (a != NULL && atomic_load(&a->tied)) {
+        return atomic_load(&a->pid) == pid;
+    }
+    a = hti_actor_lock(node, pid);
+    if (a != NULL) {
+        atomic_store_explicit(&a->tied, true, memory_order_release);
+        hti_actor_unlock(a);
+    }
+    return a != NULL;
+}
+
+ht_actor *hti_actor_lock_ending(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = pid != 0 ? hti_slot_of(node, pid) : NULL;
+    uint64_t living;
+
+    if (a == NULL) {
+        return NULL;
+    }
+    hti_spin_lock(&a->life);
+    living = atomic_load(&a->pid);
+    if ((living != 0 ? living : a->ending_pid) != pid) {
+        hti_spin_unlock(&a->life);
+        return NULL;
+    }
+    return a;
+}
+
+bool hti_actor_tie_ending(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+
+    if (a != NULL) {
+        atomic_store(&a->tied, true);
+        hti_actor_unlock(a);
+    }
+    return a != NULL;
+}
+
+bool hti_actor_has_terminated(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+    bool has = true;
+
+    if (a != NULL) {
+        has = (atomic_load(&a->control) & HTI_CONTROL_LINGERS) != 0;
+        hti_actor_unlock(a);
+    }
+    return has;
+}
+
+uint64_t hti_actor_owner(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+    uint64_t owner = 0;
+
+    if (a != NULL) {
+        owner = (a->traits & HTI_TRAIT_OWNED) != 0 ? a->parent : 0;
+        hti_actor_unlock(a);
+    }
+    return owner;
+}
+
+/* ---- the end, and flags ------------------------------------------------- */
+
+void hti_slots_free(ht_node *node)
+{
+    uint32_t count =
+        atomic_load_explicit(&node->slots_count, memory_order_relaxed);
+
+    for (unsigned i = 0; i < HTI_PROCESSES_MAX; i++) {
+        stand_ins_free(node->stand_ins[i]);
+    }
+    free((void *)node->active);
+    node->active = NULL;
+    if (node->slots == NULL) {
+        return;
+    }
+    for (uint32_t i = 1; i <= count; i++) {
+        free(atomic_load(&hti_slot_at(node, i)->inbox));
+    }
+    /* Only as far as it was used: reading the rest would allocate its pages. */
+    for (uint32_t i = 0; i * HTI_SLOT_CHUNK < count; i++) {
+        free(atomic_load_explicit(&node->slots[i], memory_order_relaxed));
+    }
+    free(node->slots);
+    node->slots = NULL;
+}
+
+uint32_t hti_actor_flags(ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_slot_of(node, pid);
+    uint32_t flags;
+
+    if (a == NULL) {
+        return 0;
+    }
+    flags = atomic_load_explicit(&a->flags, memory_order_acquire);
+    /* They are set before the pid, and cleared after it.  So if the pid is
+     * still there, they were this actor's. */
+    return atomic_load_explicit(&a->pid, memory_order_acquire) == pid ? flags
+                                                                      : 0;
+}
+
+bool hti_actor_set_advertised(ht_node *node, uint64_t pid)
+{
+    const uint32_t not =
+        HTI_ACTOR_ADVERTISED | HTI_ACTOR_UNLISTED | HTI_ACTOR_LOCAL_ONLY;
+    ht_actor *a = hti_actor_lock(node, pid);
+    bool changed = false;
+
+    if (a == NULL) {
+        return false;
+    }
+    if (!(atomic_load_explicit(&a->flags, memory_order_relaxed) & not )) {
+        bool system_actor = (atomic_load(&a->flags) & HTI_ACTOR_SYSTEM) != 0;
+
+        atomic_fetch_or_explicit(&a->flags,
+                                 HTI_ACTOR_ADVERTISED |
+                                     (system_actor ? 0 : HTI_MAY_RACTOR),
+                                 memory_order_release);
+        changed = true;
+    }
+    hti_actor_unlock(a);
+    return changed;
+}
+
+void hti_actor_change_flags(ht_node *node,
+                            uint64_t pid,
+                            uint32_t clear,
+                            uint32_t set)
+{
+    ht_actor *a = hti_actor_lock(node, pid);
+
+    if (a != NULL) {
+        atomic_store_explicit(&a->flags,
+                              (atomic_load(&a->flags) & ~clear) | set,
+                              memory_order_release);
+        hti_actor_unlock(a);
+    }
+}
+
+void hti_slots_set_senders(ht_node *node, uint32_t senders)
+{
+    atomic_store(&node->senders, senders);
+}
+
+const struct ProtobufCService *hti_rt_actor_service(ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+    const struct ProtobufCService *service;
+
+    if (a == NULL) {
+        return NULL;
+    }
+    service = atomic_load_explicit(&a->service, memory_order_acquire);
+    return hti_actor_find(node, pid) != NULL ? service : NULL;
+}
