@@ -4,7 +4,7 @@
  * local messages and timers work, and no link is touched. */
 #include <time.h>
 
-#include "actor/run/lifecycle.h"
+#include "actor/run/round.h"
 #include "actor/sched/sched.h"
 
 #define TURN_BUDGET 1024
@@ -32,7 +32,7 @@ static bool turn_all(ht_node *node)
 
     for (unsigned i = 0; i < node->scheds_count; i++) {
         struct hti_round_result turn =
-            hti_sched_turn_alone(&node->scheds[i], TURN_BUDGET);
+            hti_sched_round_alone(&node->scheds[i], TURN_BUDGET);
 
         more |= turn.more || turn.ran;
     }

@@ -4,10 +4,11 @@
  * need that. */
 #include <hardtack/layer.h>
 
+#include "actor/event/enter.h"
+#include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/notes.h"
-#include "actor/run/lifecycle.h"
 #include "actor/state/birth.h"
 #include "actor/state/state.h"
 

@@ -7,9 +7,10 @@
 #include "actor/call/call.h"
 #include "actor/call/duration.h"
 #include "actor/call/shed.h"
+#include "actor/inspect/inspect.h"
 #include "actor/registry/directory.h"
 #include "actor/run/blocking.h"
-#include "actor/sched/handoff.h"
+#include "actor/state/slot.h"
 #include "actor/supervise/health.h"
 
 static uint64_t read_u64(const _Atomic uint64_t *at)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* runtime.c - creates, stops and frees the actor runtime of a node. */
+#include "actor/runtime.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,9 +11,13 @@
 #include "actor/call/shed.h"
 #include "actor/event/relation.h"
 #include "actor/inspect/inspect.h"
+#include "actor/mailbox/control.h"
 #include "actor/registry/directory.h"
 #include "actor/run/blocking.h"
 #include "actor/run/lifecycle.h"
+#include "actor/run/round.h"
+#include "actor/run/turn.h"
+#include "actor/sched/sched.h"
 #include "actor/state/peer_state.h"
 #include "actor/supervise/health.h"
 #include "base/os/clock.h"

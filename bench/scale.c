@@ -17,6 +17,7 @@
 #include "actor/state/slot.h"
 #include "addons/entity/instance/instance.h"
 #include "addons/gateway/http/pages.h"
+#include "base/access/policy_internal.h"
 #include "base/data/table.h"
 #include "bench/node.h"
 #include "cluster/outbox/queues.h"

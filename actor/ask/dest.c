@@ -5,8 +5,10 @@
 #include "actor/ask/dest.h"
 
 #include "actor/call/cancel.h"
+#include "actor/registry/find.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
+#include "actor/send/send.h"
 #include "base/access/target.h"
 #include "base/data/trailing.h"
 #include "base/report/invalid.h"

@@ -7,6 +7,7 @@
 
 #include "actor/call/cancel.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/state/slot.h"
 #include "base/data/table.h"
 
 struct hti_quota {

@@ -9,6 +9,7 @@
  * (window.h), its limit on unread messages, is checked when a message arrives,
  * so it also limits a writer that ignores the demand. */
 #include "actor/ask/proxy.h"
+#include "actor/state/slot.h"
 #include "base/data/bytes.h"
 
 /* A message of a stream; a letter to the proxy. */

@@ -13,17 +13,22 @@
  * deadlines, which a single timer watches.  Answering a call leaves that timer
  * running, because most calls are answered in time and the next call would have
  * to start it again. */
-#include "actor/call/cancel.h"
-#include "actor/call/shed.h"
-#include "actor/event/timer.h"
-#include "actor/run/attach.h"
-#include "actor/trace/trace.h"
-
-#include <stdlib.h>
 #include <string.h>
+
+#include "actor/call/cancel.h"
+#include "actor/call/cancel_record.h"
+#include "actor/call/shed.h"
+#include "actor/event/enter.h"
+#include "actor/event/timer.h"
+#include "actor/trace/trace.h"
 
 #define NONE            UINT32_MAX
 #define ANSWERS_AT_ONCE 4
+
+ht_err hti_expired(const struct hti_origin *origin)
+{
+    return origin->node == 0 ? HT_ETIMEDOUT : HT_EEXPIRED;
+}
 
 void hti_origin_answer(ht_node *node,
                        const struct hti_origin *origin,

@@ -5,8 +5,7 @@
 #ifndef HTI_ACTOR_CALL_CALL_H
 #define HTI_ACTOR_CALL_CALL_H
 
-#include "actor/mailbox/mailbox.h"
-#include "actor/run/wait.h"
+#include "actor/mailbox/wait_signal.h"
 #include "actor/sched/sched_deadline.h"
 #include "actor/trace/trace.h"
 
@@ -79,6 +78,11 @@ void hti_origin_answer(ht_node *node,
                        const char *reason,
                        ht_bytes data);
 
+/* Returns the error for a call that was not answered in time.  A local caller
+ * gets HT_ETIMEDOUT, because its deadline passes at that very moment.  A remote
+ * caller gets HT_EEXPIRED. */
+ht_err hti_expired(const struct hti_origin *origin);
+
 /* Returns the entry of an open call, or NULL.  The pointer is valid until the
  * next hti_answer_open(). */
 struct hti_answer *hti_answer_find(const ht_actor *actor, ht_call call);
@@ -111,9 +115,6 @@ hti_handle(ht_actor *actor, const ht_msg *msg, ht_call call)
 /* Returns the deadline that the actor's calls inherit, or UINT64_MAX for none.
  */
 uint64_t hti_serving_due(const ht_actor *actor);
-/* Returns the milliseconds until a deadline, rounded up, so 0 means that it has
- * passed.  Returns HT_INFINITE for UINT64_MAX. */
-uint32_t hti_ms_until(ht_node *node, uint64_t deadline_ns);
 /* Returns the timeout for a call that is made now.  If the call inherits a
  * deadline, it gets at most percent of the time that is left.  A timeout_ms of
  * 0 selects that maximum, or the default if no deadline is inherited.  The
@@ -139,25 +140,6 @@ struct hti_how {
     bool relayed, term;
 };
 
-/* These implement ht_call_async() and ht_call_wait().  how may be NULL.  err is
- * the result of the function that has filled in view. */
-ht_err hti_call_async(ht_actor *self,
-                      struct hti_view *view,
-                      uint32_t timeout_ms,
-                      const struct hti_how *how,
-                      ht_reply_fn on_reply,
-                      void *arg,
-                      ht_call_id *ret_call);
-ht_err hti_call_wait(ht_node *node,
-                     ht_err err,
-                     struct hti_view *view,
-                     uint32_t timeout_ms,
-                     const struct hti_how *how,
-                     ht_reply *ret_reply);
-/* Put a call into the mailbox of view's target here.  Fails as ht_cast(). */
-ht_err hti_call_post(ht_node *node,
-                     const struct hti_view *view,
-                     const struct hti_msg_call *call);
 /* Copies a reply.  If memory is short, the copy has the error HT_ENOMEM. */
 void hti_reply_copy(ht_reply *ret_copy, const ht_reply *reply);
 
@@ -311,5 +293,9 @@ void hti_flight_run(ht_actor *self, struct hti_flight *flight);
 void hti_flight_cancel(struct hti_flight *flight); /* (run) */
 /* Cancels all calls of an actor that ends.  (run) */
 void hti_flight_end(ht_actor *self);
+
+/* Releases the timers and call records that other threads have pushed to
+ * sched->back.  Only the scheduler's thread may call it. */
+void hti_sched_take_back(struct hti_sched *sched);
 
 #endif /* HTI_ACTOR_CALL_CALL_H */

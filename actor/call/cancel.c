@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cancel.c - handles the cancellation of a call on the side of the called
  * actor.  It implements ht_call_watch(), which tells that actor when its caller
- * stops waiting, and the writing end of streams, which are calls with many
+ * stops waiting, and counts the demand of streams, which are calls with many
  * replies.  It keeps the records that both need (cancel.h). */
 #include "actor/call/cancel.h"
-#include "actor/run/attach.h"
 
 #include <stdlib.h>
 
+#include "actor/call/cancel_record.h"
+#include "actor/event/enter.h"
 #include "actor/state/peer_state.h"
 #include "base/data/table.h"
 
 #define CANCEL_SETS 2048
-#define CANCEL_WAYS 8  /* one cache line */
-#define LINK_MS     10 /* a writer tries a full link again after this */
+#define CANCEL_WAYS 8 /* one cache line */
 
 /* Hashes of the latest cancels of peers and layers.  A call that is not found
  * is handled, and its answer dropped by the caller's node. */
@@ -26,36 +26,6 @@ struct hti_cancel_records {
     pthread_mutex_t lock;
     struct hti_cancel_record *table;
     _Atomic(struct cancels *) cancels; /* from the first one on */
-};
-
-/* Ractor nodes count tags for each target. */
-struct key {
-    uint64_t peer, to, tag;
-};
-
-struct hti_cancel_record {
-    struct hti_letter letter; /* tells the actor of a change */
-    _Atomic unsigned refs;    /* of the open call, and of the letter */
-    ht_node *node;
-    uint64_t pid;
-    ht_call call;
-    struct key key;
-    struct hti_cancel_record *next_gone; /* in hti_cancel_records_notify() */
-
-    /* under the table's lock */
-    UT_hash_handle hh;
-    LIST_ENTRY(hti_cancel_record) of_peer;
-    bool listed, posted, cancelled;
-    bool blocked; /* ht_reply_more() has found no demand */
-    int64_t demand;
-    uint64_t waiter; /* the tag of ht_reply_more_wait()'s call; 0: none */
-
-    /* (run) */
-    bool written;
-    bool link_full, pausing;
-    ht_call_fn on_change;
-    void (*drop)(void *arg);
-    void *arg;
 };
 
 ht_err hti_cancel_records_new(ht_node *node)
@@ -131,15 +101,16 @@ static bool was_cancelled(const ht_node *node, uint64_t peer, uint64_t tag)
 /* All layers count as one peer that has the local node's handle, which no link
  * has.  Their tags are mixed with the pid, because two actors may use equal
  * tags. */
-static struct key key_of_layer(const ht_node *node, uint64_t pid, uint64_t tag)
+static struct hti_cancel_key
+key_of_layer(const ht_node *node, uint64_t pid, uint64_t tag)
 {
-    return (struct key){node->local_handle, pid,
-                        tag ^ pid * UINT64_C(0x9e3779b97f4a7c15)};
+    return (struct hti_cancel_key){node->local_handle, pid,
+                                   tag ^ pid * UINT64_C(0x9e3779b97f4a7c15)};
 }
 
 bool hti_layer_waits(const ht_node *node, uint64_t pid, uint64_t tag)
 {
-    struct key key = key_of_layer(node, pid, tag);
+    struct hti_cancel_key key = key_of_layer(node, pid, tag);
 
     return !was_cancelled(node, key.peer, key.tag);
 }
@@ -248,9 +219,9 @@ static void unlock_and_tell(struct hti_cancel_record *i)
 
 /* ---- the table ---------------------------------------------------------- */
 
-static struct key key_of(uint64_t peer, uint64_t to, uint64_t tag)
+static struct hti_cancel_key key_of(uint64_t peer, uint64_t to, uint64_t tag)
 {
-    return (struct key){peer, peer != 0 ? to : 0, tag};
+    return (struct hti_cancel_key){peer, peer != 0 ? to : 0, tag};
 }
 
 static bool is_of_peer(const struct hti_cancel_record *i)
@@ -259,7 +230,8 @@ static bool is_of_peer(const struct hti_cancel_record *i)
 }
 
 /* These three need the lock. */
-static struct hti_cancel_record *find(const ht_node *node, struct key key)
+static struct hti_cancel_record *find(const ht_node *node,
+                                      struct hti_cancel_key key)
 {
     struct hti_cancel_record *i;
 
@@ -334,7 +306,7 @@ void hti_cancel_record_signal(ht_node *node,
 
 void ht_layer_cancel(ht_node *node, ht_ref actor, uint64_t tag)
 {
-    struct key key = key_of_layer(node, actor.pid, tag);
+    struct hti_cancel_key key = key_of_layer(node, actor.pid, tag);
 
     if (hti_is_local(node, actor)) {
         hti_cancel_record_signal(node, key.peer,
@@ -436,8 +408,8 @@ bool hti_cancel_record_has_written(const struct hti_cancel_record *i)
     return i != NULL && i->written;
 }
 
-/* Finds an open call, and gives it a record. */
-static ht_err find_open(ht_actor *self, ht_call call, struct hti_answer **ret)
+ht_err
+hti_cancel_record_ensure(ht_actor *self, ht_call call, struct hti_answer **ret)
 {
     struct hti_answer *answer;
 
@@ -461,7 +433,9 @@ ht_err ht_call_watch(ht_actor *self,
 {
     HTI_ENTER(self);
     struct hti_answer *answer;
-    ht_err err = on_change != NULL ? find_open(self, call, &answer) : HT_EINVAL;
+    ht_err err = on_change != NULL
+                     ? hti_cancel_record_ensure(self, call, &answer)
+                     : HT_EINVAL;
 
     if (err != HT_OK) {
         return err;
@@ -475,11 +449,10 @@ ht_err ht_call_watch(ht_actor *self,
     return HT_OK;
 }
 
-/* ---- writing a stream --------------------------------------------------- */
+/* ---- the demand of a stream --------------------------------------------- */
 
-/* Subtracts before the message is sent: the reader may give it back at once,
- * and the demand has an upper limit. */
-static ht_err take_demand(struct hti_cancel_record *i, uint32_t demand)
+ht_err hti_cancel_record_take_demand(struct hti_cancel_record *i,
+                                     uint32_t demand)
 {
     ht_err err;
 
@@ -491,99 +464,21 @@ static ht_err take_demand(struct hti_cancel_record *i, uint32_t demand)
     return err;
 }
 
-static ht_err
-send_item(ht_node *node, const struct hti_origin *o, ht_bytes data)
+void hti_cancel_record_return_demand(struct hti_cancel_record *i,
+                                     uint32_t demand)
 {
-    return o->node != 0 ? node->remote->reply_more(node->remote_arg, o, data)
-                        : hti_rt_deliver_item(node, o->tag, 0, data);
+    lock(i->node);
+    i->demand += demand;
+    unlock(i->node);
 }
 
-/* A record would let a cancel close a layer's call, of which nobody is told. */
-static ht_err find_stream(ht_actor *self, ht_call call, struct hti_answer **ret)
+void hti_cancel_record_tell(struct hti_cancel_record *i)
 {
-    const struct hti_answer *answer =
-        hti_is_current(self) ? hti_answer_find(self, call) : NULL;
-
-    return answer != NULL && hti_is_of_layer(&answer->origin)
-               ? HT_EUNSUPPORTED
-               : find_open(self, call, ret);
+    lock(i->node);
+    unlock_and_tell(i);
 }
 
-static ht_err write_item(const struct hti_answer *answer, ht_bytes data)
-{
-    struct hti_cancel_record *i = answer->cancel_record;
-    ht_err err = data.data == NULL && data.len > 0  ? HT_EINVAL
-                 : data.len > HTI_MESSAGE_BYTES_MAX ? HT_ETOOBIG
-                 : answer->origin.demand == 0
-                     ? HT_EUNSUPPORTED
-                     : take_demand(i, hti_demand_of(data.len));
-
-    i->link_full = false;
-    if (err != HT_OK) {
-        return err;
-    }
-    err = send_item(i->node, &answer->origin, data);
-    if (err != HT_OK) {
-        lock(i->node);
-        i->demand += hti_demand_of(data.len);
-        unlock(i->node);
-    }
-    i->written = i->written || err == HT_OK;
-    i->link_full = err == HT_EBUSY;
-    return err == HT_ENOCONN ? HT_ENOENT : err;
-}
-
-/* A call to nobody, which only its timeout ends. */
-static ht_err take_nothing(const struct hti_msg_call *call, void *arg)
-{
-    (void)call;
-    (void)arg;
-    return HT_OK;
-}
-
-static void on_paused(ht_actor *self, const ht_reply *reply, void *arg)
-{
-    HTI_ENTER(self);
-    struct hti_answer *answer =
-        hti_answer_find(self, (ht_call){(uintptr_t)arg});
-
-    (void)reply;
-    if (answer != NULL) {
-        answer->cancel_record->pausing = false;
-        lock(self->node);
-        unlock_and_tell(answer->cancel_record);
-    }
-}
-
-/* Returns HT_EBUSY if on_change will run. */
-static ht_err pause_for_link(ht_actor *self, struct hti_cancel_record *i)
-{
-    static const struct hti_how how = {.take = take_nothing, .untraced = true};
-    struct hti_view view = {.node = self->node->local_handle};
-
-    i->pausing = i->pausing ||
-                 hti_call_async(self, &view, LINK_MS, &how, on_paused,
-                                (void *)(uintptr_t)i->call.id, NULL) == HT_OK;
-    return i->pausing ? HT_EBUSY : HT_ENOMEM;
-}
-
-ht_err ht_reply_more(ht_actor *self, ht_call call, const void *data, size_t len)
-{
-    HTI_ENTER(self);
-    struct hti_answer *answer;
-    ht_err err = find_stream(self, call, &answer);
-
-    if (err != HT_OK) {
-        return err;
-    }
-    err = write_item(answer, (ht_bytes){data, len});
-    return answer->cancel_record->link_full
-               ? pause_for_link(self, answer->cancel_record)
-               : err;
-}
-
-/* The call is answered by the next change.  HT_EEXIST: that has come. */
-static ht_err take_waiter(const struct hti_msg_call *call, void *arg)
+ht_err hti_cancel_record_take_waiter(const struct hti_msg_call *call, void *arg)
 {
     struct hti_cancel_record *i = arg;
     bool waits;
@@ -593,48 +488,4 @@ static ht_err take_waiter(const struct hti_msg_call *call, void *arg)
     i->waiter = waits ? call->origin.tag : 0;
     unlock(i->node);
     return waits ? HT_OK : HT_EEXIST;
-}
-
-/* Returns HT_EBUSY if the message is to be tried again. */
-static ht_err wait_for_demand(const struct hti_answer *answer)
-{
-    struct hti_cancel_record *i = answer->cancel_record;
-    const struct hti_how how = {
-        .whom = "its reader", .take = take_waiter, .arg = i, .untraced = true};
-    struct hti_view view = {.variant = {"demand", strlen("demand")},
-                            .node = i->node->local_handle};
-    uint32_t left = hti_ms_until(i->node, answer->deadline_ns);
-    ht_reply reply;
-    ht_err err;
-
-    if (left == 0) {
-        return HT_ENOENT;
-    }
-    err = hti_call_wait(i->node, HT_OK, &view, i->link_full ? LINK_MS : left,
-                        &how, &reply);
-    ht_reply_fini(&reply);
-    return err == HT_OK || err == HT_EEXIST || err == HT_ETIMEDOUT ? HT_EBUSY
-                                                                   : err;
-}
-
-ht_err
-ht_reply_more_wait(ht_actor *self, ht_call call, const void *data, size_t len)
-{
-    HTI_ENTER(self);
-    struct hti_answer *answer;
-    ht_err err = find_stream(self, call, &answer);
-
-    /* At once, or the error would show only when a reader is slow. */
-    if (err != HT_OK || !hti_may_wait(self->node)) {
-        return err != HT_OK ? err : HT_EINVAL;
-    }
-    do {
-        answer = hti_answer_find(self, call);
-        err = answer != NULL ? write_item(answer, (ht_bytes){data, len})
-                             : HT_ENOENT;
-        if (err == HT_EBUSY) {
-            err = wait_for_demand(answer);
-        }
-    } while (err == HT_EBUSY);
-    return err;
 }

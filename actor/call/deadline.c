@@ -9,19 +9,8 @@
  * Hardtack's own (system) actors work for many callers even in their handlers,
  * so their calls never inherit a deadline. */
 #include "actor/call/cancel.h"
+#include "actor/event/enter.h"
 #include "actor/mailbox/inbox.h"
-
-uint32_t hti_ms_until(ht_node *node, uint64_t deadline_ns)
-{
-    uint64_t now;
-
-    if (deadline_ns == UINT64_MAX) {
-        return HT_INFINITE;
-    }
-    now = hti_now(node);
-    return deadline_ns > now ? (uint32_t)((deadline_ns - now - 1) / 1000000 + 1)
-                             : 0;
-}
 
 uint64_t hti_serving_due(const ht_actor *a)
 {

@@ -24,17 +24,19 @@
  * In messages, a call is identified by a 64-bit tag.  From the top, the tag has
  * 8 bits for the table, 32 for the generation, and 24 for the record's index in
  * the table. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "actor/call/cancel.h"
 #include "actor/call/duration.h"
+#include "actor/event/enter.h"
 #include "actor/event/fd_watch.h"
+#include "actor/event/timer.h"
+#include "actor/mailbox/mailbox.h"
 #include "actor/sched/handoff.h"
 #include "actor/state/peer_state.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
-
-#include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 static uint64_t state_of(uint32_t generation, enum hti_flight_phase phase)
 {
@@ -498,6 +500,24 @@ void hti_flight_abort(struct hti_flight *f, uint64_t tag, ht_err err)
 {
     if (give_up(f, tag)) {
         hti_flight_finish(f, err, (ht_bytes){0}, (ht_bytes){0}, NULL);
+    }
+}
+
+void hti_sched_take_back(struct hti_sched *s)
+{
+    struct hti_mpsc_node *n;
+
+    while ((n = hti_mpsc_pop(&s->back)) != NULL) {
+        struct hti_sched_deadline *deadline =
+            HTI_CONTAINER(n, struct hti_sched_deadline, back);
+
+        if (deadline->is_timer) {
+            hti_timer_back(s,
+                           HTI_CONTAINER(deadline, struct hti_timer, deadline));
+        } else {
+            hti_flight_back(
+                s, HTI_CONTAINER(deadline, struct hti_flight, deadline));
+        }
     }
 }
 

@@ -5,7 +5,10 @@
  * The notification is allocated with ht_letter_new(), so it is delivered even
  * if the actor's mailbox is full.  At most one notification is on its way at a
  * time, so many drops take no more memory than a single drop. */
-#include "actor/mailbox/mailbox.h"
+#include "actor/event/drops.h"
+
+#include "actor/event/enter.h"
+#include "actor/mailbox/inbox.h"
 
 static ht_err run_drops(ht_actor *self, void *letter);
 

@@ -9,10 +9,13 @@
  * If the answers to its calls keep arriving on another loop, each call wakes
  * two threads more than necessary.  So an actor with a single descriptor moves
  * to that loop, and returns when it has to share the loop with other actors. */
+#include "actor/event/fd_watch.h"
+
 #include <assert.h>
 
-#include "actor/event/fd_watch.h"
+#include "actor/event/enter.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/mailbox/mailbox.h"
 #include "actor/sched/handoff.h"
 #include "base/data/table.h"
 #include "base/os/error_message.h"

@@ -8,7 +8,7 @@
  * gets the same event as if the target had ended a moment later.  If the target
  * has only begun to end, a monitor waits until that is complete. */
 #include "actor/event/relation.h"
-#include "actor/run/attach.h"
+#include "actor/mailbox/mailbox.h"
 
 /* HT_ENOPROC, HT_ENOCONN: ref has ended.  relate() checks an actor here. */
 static ht_err state_of(ht_node *node, ht_ref ref)

@@ -17,14 +17,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/run/lifecycle.h"
-#include "actor/run/wait.h"
+#include "actor/mailbox/mailbox.h"
+#include "actor/mailbox/wait_signal.h"
 #include "actor/state/birth.h"
 #include "actor/state/peer_state.h"
-#include "base/text/utf8.h"
 
-#define FATAL_TEXT_SIZE 256
-#define BUCKETS_MIN     1024
+#define BUCKETS_MIN 1024
 /* Monitors and links that all peers, and one peer, may have here. */
 #define REMOTE_MADE_MAX   (1u << 20)
 #define REMOTE_MADE_SHARE (REMOTE_MADE_MAX / 4)
@@ -375,11 +373,6 @@ bool hti_relation_remove(ht_node *node,
 
 /* ---- ends --------------------------------------------------------------- */
 
-static const char *text_of(const struct hti_relation *r)
-{
-    return r->text != NULL ? (const char *)r->text->data : "";
-}
-
 void hti_relation_fire(struct hti_relation *r, ht_exit_kind why)
 {
     r->fired = true;
@@ -459,7 +452,7 @@ static void tell_fired(ht_node *node, struct hti_relation *r)
                                 .from = r->from.pid,
                                 .to = r->ends[0].ref.pid,
                                 .id = r->id,
-                                .why = {r->why, text_of(r)}};
+                                .why = {r->why, hti_relation_text(r)}};
 
     /* An owner that lingers takes no items, so the post would not wake it. */
     if (r->owns) {
@@ -677,6 +670,15 @@ void hti_relation_full(ht_node *node,
     }
 }
 
+void hti_rt_writable(ht_node *node, ht_ref ref)
+{
+    static const ht_exit why = {HT_EXIT_NORMAL, ""};
+    struct hti_relation_batch batch = hti_relations_lock(node, &why);
+
+    hti_relations_sever_waits(&batch, ref);
+    hti_relations_unlock(&batch);
+}
+
 void hti_relation_check_writable(ht_actor *a)
 {
     static const ht_exit why = {HT_EXIT_NORMAL, ""};
@@ -692,9 +694,7 @@ void hti_relation_check_writable(ht_actor *a)
 
 /* ---- at the watcher ----------------------------------------------------- */
 
-/* Detaches a relation that has left the mailbox.  Returns whether the watcher
- * is still to be notified. */
-static bool arrive(ht_node *node, struct hti_relation *r)
+bool hti_relation_arrive(ht_node *node, struct hti_relation *r)
 {
     bool cancelled;
 
@@ -707,7 +707,7 @@ static bool arrive(ht_node *node, struct hti_relation *r)
 
 void hti_relation_bounce(ht_node *node, struct hti_relation *r)
 {
-    (void)arrive(node, r);
+    (void)hti_relation_arrive(node, r);
     hti_relation_free(node, r);
 }
 
@@ -722,101 +722,4 @@ bool hti_relation_is_fatal(const ht_actor *self, const struct hti_relation *r)
             r->why != HT_EXIT_DRAINED) ||
            (birth != NULL && birth->supervised &&
             ht_ref_equal(r->from, birth->spawner));
-}
-
-/* Returns whether a linked actor has shut down because the process of self is
- * ending. */
-static bool shares_fate(const ht_actor *self, const struct hti_relation *r)
-{
-    const ht_node *node = self->node;
-
-    return node->stopping || node->refusing ||
-           (hti_is_local(node, r->from) &&
-            hti_pid_process(r->from.pid) == hti_pid_process(self->self_pid) &&
-            strcmp(text_of(r), HTI_NODE_STOPS) == 0);
-}
-
-/* Returns the exit with which a fatal relation ends self, whose text may be in
- * room.  A remote supervisor takes HT_EXIT_NOCONNECTION and HT_EXIT_SHUTDOWN
- * for the end of its child's node.  So if a child ends with another actor, the
- * first becomes a failure, and the second gets a mark. */
-static ht_exit fatal_exit(const ht_actor *self,
-                          const struct hti_relation *r,
-                          char room[FATAL_TEXT_SIZE])
-{
-    const struct hti_kind_birth *birth = self->birth;
-    ht_exit why = {r->why, text_of(r)};
-
-    if (birth == NULL || !birth->supervised ||
-        ht_ref_equal(r->from, birth->spawner)) {
-        return why;
-    }
-    if (why.kind == HT_EXIT_NOCONNECTION) {
-        why.kind = HT_EXIT_FAILED;
-    } else if (why.kind == HT_EXIT_SHUTDOWN && !shares_fate(self, r)) {
-        (void)hti_utf8_format(room, FATAL_TEXT_SIZE, HTI_LINKED_SHUTDOWN "%s",
-                              why.text);
-        why.text = room;
-    }
-    return why;
-}
-
-static HTI_RARE void end_with(ht_actor *self, const struct hti_relation *r)
-{
-    char room[FATAL_TEXT_SIZE];
-    const ht_exit why = fatal_exit(self, r, room);
-
-    hti_actor_end(self, &why);
-}
-
-static ht_err deliver(ht_actor *self, const struct hti_relation *r)
-{
-    const ht_exit why = {.kind = r->why, .text = text_of(r)};
-    ht_event event = {.kind = HT_EVENT_DOWN};
-
-    switch (r->kind) {
-    case HTI_RELATION_MONITOR:
-        event.u.down.monitor.id = r->id;
-        event.u.down.ref = r->from;
-        event.u.down.why = why;
-        break;
-    case HTI_RELATION_LINK:
-        if (hti_relation_is_fatal(self, r)) {
-            end_with(self, r);
-            return HT_OK;
-        }
-        if (!self->trap_exit) {
-            return HT_OK;
-        }
-        event.kind = HT_EVENT_EXIT;
-        event.u.exit.from = r->from;
-        event.u.exit.why = why;
-        break;
-    case HTI_RELATION_WRITABLE:
-        event.kind = HT_EVENT_WRITABLE;
-        event.u.writable.ref = r->from;
-        break;
-    }
-    return hti_actor_event(self, &event);
-}
-
-ht_err hti_relation_run(ht_actor *self, struct hti_relation *r)
-{
-    ht_err err = arrive(self->node, r) ? deliver(self, r) : HT_OK;
-
-    hti_relation_free(self->node, r);
-    return err;
-}
-
-void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *r)
-{
-    if (arrive(self->node, r)) {
-        char room[FATAL_TEXT_SIZE];
-        const ht_exit why = fatal_exit(self, r, room);
-
-        (void)hti_actor_control(self->node, self->self_pid,
-                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL, why.kind,
-                                why.text);
-    }
-    hti_relation_free(self->node, r);
 }

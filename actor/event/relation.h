@@ -10,7 +10,9 @@
 #ifndef HTI_ACTOR_EVENT_RELATION_H
 #define HTI_ACTOR_EVENT_RELATION_H
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/event/enter.h"
+#include "actor/mailbox/item.h"
+#include "actor/state/peer_state.h"
 
 enum hti_relation_kind {
     HTI_RELATION_MONITOR,
@@ -94,6 +96,12 @@ struct hti_relation {
     ht_exit_kind why;
     struct hti_buf *text; /* NULL: "" */
 };
+
+/* Returns the text of the reason for which a relation has fired. */
+static inline const char *hti_relation_text(const struct hti_relation *r)
+{
+    return r->text != NULL ? (const char *)r->text->data : "";
+}
 
 ht_err hti_relations_new(ht_node *node);
 void hti_relations_free(ht_node *node);
@@ -189,16 +197,22 @@ void hti_relation_full(ht_node *node,
  * full. */
 void hti_relation_check_writable(ht_actor *actor);
 
-/* These handle a relation that has left the watcher's mailbox, or release it
- * unhandled. */
-ht_err hti_relation_run(ht_actor *self, struct hti_relation *relation);
+/* Works like hti_relation_check_writable(), but is quick if nobody waits. */
+static inline void hti_tell_waiting_senders(ht_actor *a)
+{
+    if (atomic_load(&a->waiters)) {
+        hti_relation_check_writable(a);
+    }
+}
+
+/* Removes a relation that has left the mailbox from the lists and tables.
+ * Returns whether the watcher is still to be told. */
+bool hti_relation_arrive(ht_node *node, struct hti_relation *r);
+
+/* Frees a fired relation that no actor will handle. */
 void hti_relation_bounce(ht_node *node, struct hti_relation *relation);
 /* Whether hti_relation_run() would end the actor. */
 bool hti_relation_is_fatal(const ht_actor *self,
                            const struct hti_relation *relation);
-/* Replaces hti_relation_run() for a fatal relation while the actor's callback
- * waits.  It cancels the wait, and the actor ends when the callback has
- * returned. */
-void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *relation);
 
 #endif /* HTI_ACTOR_EVENT_RELATION_H */

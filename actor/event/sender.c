@@ -9,7 +9,9 @@
  *
  * An id is a hash.  If two senders get the same id, they share a queue, which
  * breaks no order. */
-#include "actor/run/attach.h"
+#include "actor/event/sender.h"
+
+#include "actor/event/enter.h"
 
 uint32_t ht_sender_id(uint64_t key)
 {

@@ -9,11 +9,13 @@
  * the queue hti_sched.back, so that the right thread removes it from the heap.
  * A stopped timer is discarded when it leaves the mailbox, so no event arrives
  * after ht_timer_cancel(). */
+#include "actor/event/timer.h"
+
 #include <hardtack/carry.h>
 #include <string.h>
 
-#include "actor/call/call.h"
-#include "actor/event/timer.h"
+#include "actor/event/enter.h"
+#include "actor/mailbox/mailbox.h"
 #include "actor/sched/handoff.h"
 
 #define NONE           UINT32_MAX
@@ -95,7 +97,7 @@ bool hti_timer_any(const ht_actor *self)
 
 /* ---- lifecycle ---------------------------------------------------------- */
 
-static void timer_unref(struct hti_timer *t)
+void hti_timer_unref(struct hti_timer *t)
 {
     if (atomic_fetch_sub_explicit(&t->refs, 1, memory_order_acq_rel) == 1) {
         ht_msg_free(t->msg);
@@ -189,7 +191,7 @@ void hti_timer_fire(struct hti_timer *t)
     struct hti_sched *s = &t->node->scheds[t->deadline.sched];
 
     if (atomic_load_explicit(&t->stopped, memory_order_acquire)) {
-        timer_unref(t);
+        hti_timer_unref(t);
         return;
     }
     atomic_fetch_add_explicit(&s->timers, 1, memory_order_relaxed);
@@ -219,9 +221,9 @@ void hti_timer_back(struct hti_sched *s, struct hti_timer *t)
     hti_sched_admit_incoming(s);
     if (hti_deadline_is_armed(&t->deadline.entry)) {
         hti_sched_disarm(s, &t->deadline);
-        timer_unref(t);
+        hti_timer_unref(t);
     }
-    timer_unref(t);
+    hti_timer_unref(t);
 }
 
 void hti_timer_stop(ht_actor *self, struct hti_timer *t)
@@ -243,7 +245,7 @@ void hti_timer_stop(ht_actor *self, struct hti_timer *t)
 void hti_timer_bounce(struct hti_timer *t)
 {
     atomic_store_explicit(&t->queued, false, memory_order_release);
-    timer_unref(t);
+    hti_timer_unref(t);
 }
 
 void hti_timer_end(ht_actor *self)
@@ -258,44 +260,20 @@ void hti_timer_end(ht_actor *self)
     self->timers_cap = 0;
 }
 
-static ht_err timer_deliver(ht_actor *self, struct hti_timer *t)
+bool hti_timer_arrive(ht_actor *self, struct hti_timer *t)
 {
-    ht_event event = {.kind = HT_EVENT_TIMER};
-
-    if (t->for_answers) {
-        hti_answer_expire(self);
-        return HT_OK;
-    }
-    if (t->msg != NULL) {
-        /* A local mailbox counts its refusals itself. */
-        if (ht_send(self->node, t->to, &t->msg) != HT_OK &&
-            !hti_is_local(self->node, t->to)) {
-            atomic_fetch_add(&self->node->dropped, 1);
-        }
-        return HT_OK;
-    }
-    event.u.timer.timer.id = t->id;
-    event.u.timer.arg = t->arg;
-    return hti_actor_event(self, &event);
-}
-
-ht_err hti_timer_run(ht_actor *self, struct hti_timer *t)
-{
-    ht_err err = HT_OK;
-
     atomic_store_explicit(&t->queued, false, memory_order_release);
-    if (!atomic_load_explicit(&t->stopped, memory_order_relaxed)) {
-        if (t->is_spare) {
-            t->stopped = true;
-        } else if (t->interval_ns == 0) {
-            displace(self, t);
-            atomic_store_explicit(&t->stopped, true, memory_order_relaxed);
-            timer_unref(t);
-        }
-        err = timer_deliver(self, t);
+    if (atomic_load_explicit(&t->stopped, memory_order_relaxed)) {
+        return false;
     }
-    timer_unref(t);
-    return err;
+    if (t->is_spare) {
+        t->stopped = true;
+    } else if (t->interval_ns == 0) {
+        displace(self, t);
+        atomic_store_explicit(&t->stopped, true, memory_order_relaxed);
+        hti_timer_unref(t);
+    }
+    return true;
 }
 
 /* ---- public ------------------------------------------------------------- */

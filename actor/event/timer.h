@@ -4,7 +4,7 @@
 #ifndef HTI_ACTOR_EVENT_TIMER_H
 #define HTI_ACTOR_EVENT_TIMER_H
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/mailbox/item.h"
 #include "actor/sched/sched_deadline.h"
 
 struct hti_timer {
@@ -56,8 +56,13 @@ static inline bool hti_timer_is_silent(const struct hti_timer *timer)
            atomic_load(&timer->stopped);
 }
 
-/* These handle a timer that has left the mailbox, or release it unhandled. */
-ht_err hti_timer_run(ht_actor *self, struct hti_timer *timer);
+/* Releases a timer that no actor will handle. */
 void hti_timer_bounce(struct hti_timer *timer);
+
+/* Notes that a timer has left the mailbox, and ends it unless it repeats.
+ * Returns false if it was stopped before, so that it must not be delivered.
+ * The caller then has the mailbox's reference.  (run) */
+bool hti_timer_arrive(ht_actor *self, struct hti_timer *timer);
+void hti_timer_unref(struct hti_timer *t);
 
 #endif /* HTI_ACTOR_EVENT_TIMER_H */

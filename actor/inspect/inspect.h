@@ -19,8 +19,8 @@
 
 #include <hardtack/inspect.h>
 
+#include "actor/mailbox/item.h"
 #include "actor/registry/notes.h"
-#include "actor/state/state.h"
 
 #define HTI_REFS_MAX 32
 
@@ -121,16 +121,10 @@ struct hti_inspection {
     LIST_ENTRY(hti_inspection) entry;
 };
 
-/* Begins an inspection, which must be zero except for its pid.  on_done runs as
- * the reply to a call of self, when the results are complete or wait_ms have
- * passed.  Fails as ht_call_async() does.  Whatever it returns, call
- * hti_inspection_stop() before the struct is freed. */
-ht_err hti_inspection_start(ht_actor *self,
-                            struct hti_inspection *inspection,
-                            uint32_t wait_ms,
-                            ht_reply_fn on_done,
-                            void *arg,
-                            ht_call_id *ret_call);
+/* Lists the inspection arg, and asks its actor's runner to fill it in and then
+ * to answer the call.  It is the hti_how.take of ask/inspect.c. */
+ht_err hti_inspection_take_call(const struct hti_msg_call *call, void *arg);
+
 /* Keeps other threads from using the struct.  It may be called again. */
 void hti_inspection_stop(struct hti_inspection *inspection);
 
@@ -183,5 +177,19 @@ ht_err hti_tap_read(ht_node *node,
                     bool close,
                     struct hti_tap_news *ret_news);
 void hti_tap_news_fini(struct hti_tap_news *news);
+
+/* ---- waits and slow callbacks (any thread) ------------------------------- */
+
+/* Returns whether the actor waits for an answer. */
+bool hti_wait_is_busy(const ht_actor *actor);
+/* Writes what the actor waits for, or "". */
+void hti_wait_describe(const ht_actor *actor, char *text, size_t size);
+
+/* Returns whether the slot's actor has no message and no open call, and neither
+ * runs nor waits for an answer.  A drain waits for that. */
+bool hti_slot_is_idle(const ht_actor *actor);
+
+/* Adds the metric of slow callbacks.  Fails with HT_ENOMEM. */
+ht_err hti_sched_threads_show_metrics(ht_node *node);
 
 #endif /* HTI_ACTOR_INSPECT_INSPECT_H */

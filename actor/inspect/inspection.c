@@ -12,8 +12,8 @@
 #include "actor/call/call.h"
 #include "actor/event/timer.h"
 #include "actor/inspect/probes.h"
+#include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
-#include "actor/run/lifecycle.h"
 #include "actor/sched/handoff.h"
 #include "base/text/utf8.h"
 
@@ -22,7 +22,7 @@
 
 /* ---- asking ------------------------------------------------------------- */
 
-static ht_err ask(const struct hti_msg_call *call, void *arg)
+ht_err hti_inspection_take_call(const struct hti_msg_call *call, void *arg)
 {
     struct hti_inspection *inspection = arg;
     struct hti_probes *probes = inspection->node->probes;
@@ -34,21 +34,6 @@ static ht_err ask(const struct hti_msg_call *call, void *arg)
     pthread_mutex_unlock(&probes->lock);
     return hti_actor_control_here(inspection->node, inspection->pid,
                                   HTI_CONTROL_LOOK, HT_EXIT_NORMAL, NULL);
-}
-
-ht_err hti_inspection_start(ht_actor *self,
-                            struct hti_inspection *inspection,
-                            uint32_t wait_ms,
-                            ht_reply_fn on_done,
-                            void *arg,
-                            ht_call_id *ret_call)
-{
-    const struct hti_how how = {
-        .untraced = true, .take = ask, .arg = inspection};
-    struct hti_view view = {.node = self->node->local_handle};
-
-    inspection->node = self->node;
-    return hti_call_async(self, &view, wait_ms, &how, on_done, arg, ret_call);
 }
 
 void hti_inspection_stop(struct hti_inspection *inspection)

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* outside.c - reads the facts about an actor that need no help from its runner.
  * They come from several locks, so they are no snapshot of a single moment. */
+#include <stdio.h>
 #include <string.h>
 
 #include "actor/event/relation.h"
 #include "actor/inspect/inspect.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/mailbox/wait_signal.h"
 #include "actor/registry/groups.h"
-#include "actor/run/wait.h"
 #include "actor/sched/handoff.h"
 #include "actor/state/slot.h"
 #include "base/text/utf8.h"
@@ -130,4 +132,84 @@ hti_groups_each(ht_node *node,
     }
     pthread_mutex_unlock(&dir->lock);
     return total;
+}
+
+/* ---- waits --------------------------------------------------------------- */
+
+/* What a wait points to is valid only while it lasts. */
+struct copy {
+    enum hti_wait_kind kind;
+    char what[64], name[HTI_NAME_BYTES_MAX + 1];
+    ht_ref callee;
+};
+
+static void
+copy_call(const struct hti_view *call, const char *whom, struct copy *copy)
+{
+    ht_bytes name =
+        whom[0] != '\0' ? (ht_bytes){whom, strlen(whom)} : call->to_name;
+
+    copy->callee = (ht_ref){call->node, call->to};
+    hti_utf8_copy_printable(copy->what, sizeof(copy->what), call->variant.data,
+                            call->variant.len);
+    hti_utf8_copy_printable(copy->name, sizeof(copy->name), name.data,
+                            name.len);
+}
+
+/* Copies the description of the actor's wait.  Returns false if it does not
+ * wait. */
+static bool copy_wait(const ht_actor *a, struct copy *ret_copy)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    const struct hti_wait *wait;
+
+    if (in == NULL) {
+        return false;
+    }
+    hti_spin_lock(&in->lock);
+    wait = hti_inbox_wait(in);
+    if (wait != NULL) {
+        *ret_copy = (struct copy){.kind = wait->kind};
+        strncat(ret_copy->what, wait->what, sizeof(ret_copy->what) - 1);
+        if (wait->call != NULL) {
+            copy_call(wait->call, wait->what, ret_copy);
+        }
+    }
+    hti_spin_unlock(&in->lock);
+    return wait != NULL;
+}
+
+bool hti_wait_is_busy(const ht_actor *a)
+{
+    struct copy copy;
+
+    return copy_wait(a, &copy) && copy.kind <= HTI_WAIT_ANSWER;
+}
+
+void hti_wait_describe(const ht_actor *a, char *text, size_t size)
+{
+    struct copy c = {.what = ""};
+    const char *name = c.name;
+
+    if (!copy_wait(a, &c) || c.callee.node == 0) {
+        (void)hti_utf8_copy(text, size, c.what, SIZE_MAX);
+        return;
+    }
+    if (name[0] == '\0' && hti_is_local(a->node, c.callee)) {
+        name = hti_directory_name(a->node->directory, c.callee.pid, c.name);
+    }
+    if (name[0] == '\0') {
+        snprintf(c.name, sizeof(c.name), "%llu",
+                 (unsigned long long)c.callee.pid);
+    }
+    (void)hti_utf8_format(
+        text, size, "%s of %s%s", c.what[0] != '\0' ? c.what : "a call", c.name,
+        hti_is_local(a->node, c.callee) ? "" : " on another node");
+}
+
+bool hti_slot_is_idle(const ht_actor *a)
+{
+    return HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
+           atomic_load(&a->answers_open) == 0 &&
+           atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
 }

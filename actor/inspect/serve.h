@@ -5,7 +5,7 @@
 #ifndef HTI_ACTOR_INSPECT_SERVE_H
 #define HTI_ACTOR_INSPECT_SERVE_H
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/mailbox/item.h"
 
 /* Handles HTI_CONTROL_LOOK, between two callbacks or while one waits. */
 void hti_inspection_serve(ht_actor *actor);

@@ -13,8 +13,7 @@
 #include <string.h>
 
 #include "actor/inspect/probes.h"
-#include "actor/mailbox/mailbox.h"
-#include "actor/run/lifecycle.h"
+#include "actor/mailbox/control.h"
 #include "actor/state/slot.h"
 #include "base/text/utf8.h"
 

@@ -1,46 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* inbox.c - implements an actor's inbox, a set of lists for messages that have
- * left its mailbox and are not handled yet (inbox.h).  This includes the stash,
- * where the actor puts messages aside for later, and the choice of what to drop
- * when the mailbox is full. */
+/* inbox.c - implements an actor's inbox, a set of lists for the items that have
+ * left its mailbox and are not handled yet (inbox.h). */
 #include "actor/mailbox/inbox.h"
 
 #include <stdlib.h>
 
-#include "actor/event/relation.h"
-#include "actor/inspect/serve.h"
+#include "actor/mailbox/mailbox.h"
+#include "base/os/stack.h"
 
 #define AHEAD_MAX 1024 /* items that are looked at in one go */
 
 /* ---- lists -------------------------------------------------------------- */
-
-static struct hti_item *next_of(const struct hti_item *item)
-{
-    return hti_item_of(
-        atomic_load_explicit(&item->node.next, memory_order_relaxed));
-}
-
-static void append(struct hti_items *list, struct hti_item *item)
-{
-    atomic_store_explicit(&item->node.next, NULL, memory_order_relaxed);
-    if (list->first == NULL) {
-        list->first = item;
-    } else {
-        atomic_store_explicit(&list->last->node.next, &item->node,
-                              memory_order_relaxed);
-    }
-    list->last = item;
-}
-
-static struct hti_item *shift(struct hti_items *list)
-{
-    struct hti_item *item = list->first;
-
-    if (item != NULL) {
-        list->first = next_of(item);
-    }
-    return item;
-}
 
 /* Move all of front before the items of list. */
 static void prepend(struct hti_items *list, struct hti_items *front)
@@ -60,19 +30,11 @@ static void prepend(struct hti_items *list, struct hti_items *front)
 
 /* ---- taking ------------------------------------------------------------- */
 
-static uint64_t load_of(struct hti_item *item)
-{
-    if (item->kind == HTI_ITEM_MESSAGE) {
-        return HTI_LOAD_MESSAGE + hti_msg_of(item)->bytes;
-    }
-    return item->kind == HTI_ITEM_RUN ? HTI_LOAD_MESSAGE : 0;
-}
-
 /* Leave with an item, which no longer counts against the limits, or NULL. */
 static struct hti_item *leave_with(ht_actor *a, struct hti_item *item)
 {
-    if (item != NULL && load_of(item) != 0) {
-        atomic_fetch_sub(&a->load, load_of(item));
+    if (item != NULL && hti_item_load(item) != 0) {
+        atomic_fetch_sub(&a->load, hti_item_load(item));
     }
     hti_inbox_leave(hti_inbox_of(a));
     return item;
@@ -100,7 +62,7 @@ oldest(ht_actor *a, struct hti_inbox *in, enum hti_inbox_list list)
         items++;
     }
     if (items->first == NULL && (item = hti_mailbox_pop(a)) != NULL) {
-        append(items, item);
+        hti_items_append(items, item);
     }
     return items;
 }
@@ -109,10 +71,10 @@ static struct hti_item *oldest_seen_message(struct hti_inbox *in)
 {
     struct hti_item *item;
 
-    while ((item = shift(&in->lists[HTI_SEEN])) != NULL &&
+    while ((item = hti_items_shift(&in->lists[HTI_SEEN])) != NULL &&
            item->kind != HTI_ITEM_MESSAGE) {
-        append(&in->lists[HTI_PASSED], item);
-        in->passed_load += load_of(item);
+        hti_items_append(&in->lists[HTI_PASSED], item);
+        in->passed_load += hti_item_load(item);
     }
     return item;
 }
@@ -123,34 +85,37 @@ HTI_FLAT struct hti_item *hti_inbox_take(ht_actor *a)
     struct hti_items *list = oldest(a, in, HTI_AGAIN);
 
     if (list == &in->lists[HTI_PASSED]) {
-        in->passed_load -= load_of(list->first);
+        in->passed_load -= hti_item_load(list->first);
     }
-    return leave_with(a, shift(list));
+    return leave_with(a, hti_items_shift(list));
 }
 
 struct hti_item *hti_inbox_take_seen(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_enter(a);
-    struct hti_item *item = shift(&in->lists[HTI_AGAIN]);
+    struct hti_item *item = hti_items_shift(&in->lists[HTI_AGAIN]);
 
-    if (item == NULL && (item = shift(&in->lists[HTI_PASSED])) != NULL) {
-        in->passed_load -= load_of(item);
+    if (item == NULL &&
+        (item = hti_items_shift(&in->lists[HTI_PASSED])) != NULL) {
+        in->passed_load -= hti_item_load(item);
     }
-    return leave_with(a, item != NULL ? item : shift(&in->lists[HTI_SEEN]));
+    return leave_with(a, item != NULL ? item
+                                      : hti_items_shift(&in->lists[HTI_SEEN]));
 }
 
 ht_msg *hti_inbox_take_if_message(ht_actor *a)
 {
     struct hti_items *list = oldest(a, hti_inbox_enter(a), HTI_AGAIN);
 
-    return as_message(leave_with(
-        a, is_message_for(list->first, a->self_pid) ? shift(list) : NULL));
+    return as_message(leave_with(a, is_message_for(list->first, a->self_pid)
+                                        ? hti_items_shift(list)
+                                        : NULL));
 }
 
 ht_msg *hti_inbox_take_message(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_enter(a);
-    struct hti_item *item = shift(&in->lists[HTI_AGAIN]);
+    struct hti_item *item = hti_items_shift(&in->lists[HTI_AGAIN]);
 
     return as_message(
         leave_with(a, item != NULL ? item : oldest_seen_message(in)));
@@ -163,12 +128,12 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *a,
     struct hti_inbox *in = hti_inbox_enter(a);
 
     for (int i = 0; i < AHEAD_MAX; i++) {
-        struct hti_item *item = shift(oldest(a, in, HTI_UNSEEN));
+        struct hti_item *item = hti_items_shift(oldest(a, in, HTI_UNSEEN));
 
         if (item == NULL || is_urgent(a, item)) {
             return leave_with(a, item);
         }
-        append(&in->lists[HTI_SEEN], item);
+        hti_items_append(&in->lists[HTI_SEEN], item);
     }
     return leave_with(a, NULL);
 }
@@ -179,25 +144,6 @@ void hti_inbox_look_again(ht_actor *a)
 
     prepend(&in->lists[HTI_UNSEEN], &in->lists[HTI_SEEN]);
     hti_inbox_leave(in);
-}
-
-/* The news of a cancel is a letter too.  An item for an earlier actor of this
- * slot is taken so that it is bounced.  An actor that was spawned as a kind
- * must not outlive its spawner or its supervisor because it holds. */
-static bool passes_hold(const ht_actor *a, struct hti_item *item)
-{
-    if (item->kind == HTI_ITEM_SIGNAL && a->birth != NULL &&
-        hti_relation_is_fatal(a,
-                              HTI_CONTAINER(item, struct hti_relation, item))) {
-        return true;
-    }
-    return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY ||
-           item->pid != a->self_pid;
-}
-
-HTI_RARE struct hti_item *hti_inbox_take_unheld(ht_actor *a)
-{
-    return hti_inbox_look_ahead(a, passes_hold);
 }
 
 bool hti_inbox_is_empty(ht_actor *a)
@@ -221,32 +167,6 @@ bool hti_inbox_is_drained(ht_actor *a)
     return drained;
 }
 
-static inline void count_remote(ht_node *node, struct hti_item *item)
-{
-    if (item->kind == HTI_ITEM_MESSAGE && hti_msg_of(item)->via != 0 &&
-        node->remote != NULL) {
-        node->remote->count(node->remote_arg, hti_msg_of(item)->via,
-                            HTI_CAST_HANDLED, 1);
-    }
-}
-
-/* If this were inlined, every message would pay for saving registers. */
-static HTI_RARE void count_tapped(ht_actor *a, struct hti_item *item)
-{
-    hti_tap_item(a, item);
-    count_remote(a->node, item);
-}
-
-void hti_inbox_count(ht_actor *a, struct hti_item *item)
-{
-    hti_count_handled(a);
-    if (hti_is_tapped(a)) {
-        count_tapped(a, item);
-    } else {
-        count_remote(a->node, item);
-    }
-}
-
 /* ---- a full mailbox ----------------------------------------------------- */
 
 /* Removes the oldest message. *ret_later is set if another sender is in the
@@ -262,15 +182,14 @@ oldest_message(ht_actor *a, uint64_t pid, bool *ret_later)
         return item;
     }
     while ((item = hti_mailbox_pop(a)) != NULL && !is_message_for(item, pid)) {
-        append(&in->lists[HTI_UNSEEN], item);
+        hti_items_append(&in->lists[HTI_UNSEEN], item);
     }
     *ret_later = item == NULL && !hti_mpsc_is_empty(&a->mailbox);
     return item;
 }
 
-/* Removes and returns a message that must be dropped.  Returns NULL if there is
- * room for the sender's message, or nothing to drop. */
-static ht_msg *evict(ht_actor *a, uint64_t pid, uint64_t bytes, bool *ret_later)
+ht_msg *
+hti_inbox_evict(ht_actor *a, uint64_t pid, uint64_t bytes, bool *ret_later)
 {
     struct hti_inbox *in = hti_inbox_of(a);
     struct hti_item *item = NULL;
@@ -281,43 +200,10 @@ static ht_msg *evict(ht_actor *a, uint64_t pid, uint64_t bytes, bool *ret_later)
         hti_is_full(a, atomic_load(&a->load) - HTI_LOAD_MESSAGE - bytes,
                     bytes) &&
         (item = oldest_message(a, pid, ret_later)) != NULL) {
-        atomic_fetch_sub(&a->load, load_of(item));
+        atomic_fetch_sub(&a->load, hti_item_load(item));
     }
     hti_spin_unlock(&in->lock);
     return as_message(item);
-}
-
-/* Each sender frees at most what it needs, so that others cannot keep it here.
- */
-static void make_room(ht_actor *a, uint64_t pid, uint64_t bytes)
-{
-    uint64_t freed = 0;
-
-    while (freed == 0 || HTI_LOAD_BYTES(freed) < bytes) {
-        bool later = false;
-        ht_msg *msg = evict(a, pid, bytes, &later);
-
-        if (msg != NULL) {
-            freed += load_of(&msg->item);
-            hti_msg_drop(a, msg);
-        } else if (later) {
-            sched_yield();
-        } else {
-            return;
-        }
-    }
-}
-
-ht_mailbox_full hti_inbox_overflow(ht_actor *a, uint64_t pid, uint64_t bytes)
-{
-    struct hti_inbox *in = hti_inbox_of(a);
-    ht_mailbox_full choice =
-        in != NULL ? atomic_load(&in->when_full) : HT_REFUSE;
-
-    if (choice == HT_DROP_OLDEST) {
-        make_room(a, pid, bytes);
-    }
-    return choice;
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */
@@ -369,7 +255,7 @@ ht_err hti_inbox_start(ht_actor *a, const ht_actor_spec *spec)
     return HT_OK;
 }
 
-static void unstash(ht_actor *a)
+void hti_inbox_unstash(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_enter(a);
 
@@ -377,27 +263,6 @@ static void unstash(ht_actor *a)
     atomic_fetch_add(&a->load, in->stash_load);
     in->stash_load = 0;
     hti_inbox_leave(in);
-}
-
-void hti_inbox_end(ht_actor *a)
-{
-    struct hti_inbox *in = hti_inbox_of(a);
-    struct hti_item *item;
-
-    if (!a->has_inbox) {
-        return;
-    }
-    hti_spin_lock(&in->lock);
-    atomic_store(&in->when_full, HT_REFUSE);
-    hti_spin_unlock(&in->lock);
-    unstash(a);
-    while ((item = hti_inbox_take(a)) != NULL) {
-        hti_item_bounce(a->node, item);
-    }
-    in->filter = NULL;
-    in->pause = NULL; /* hti_timer_end() has stopped it */
-    in->jam = (struct hti_jam){0};
-    in->waits = in->held = in->has_state = a->has_inbox = false;
 }
 
 /* ---- holding ------------------------------------------------------------ */
@@ -419,56 +284,28 @@ ht_err ht_hold(ht_actor *self, bool on)
     return HT_OK;
 }
 
-/* ---- the stash ---------------------------------------------------------- */
+/* ---- events -------------------------------------------------------------- */
 
-/* Calls that have ended would fill the stash of an actor that is not ready for
- * a long time. */
-static void forget_ended(ht_actor *a, struct hti_inbox *in)
+ht_err hti_actor_event(ht_actor *self, const ht_event *event)
 {
-    ht_trace trace = ht_trace_current(); /* hti_msg_open() changes it */
-    while (in->stash.first != NULL &&
-           hti_msg_has_ended(a, hti_msg_of(in->stash.first))) {
-        in->stash_load -= load_of(in->stash.first);
-        ht_msg_free(hti_msg_of(shift(&in->stash)));
+    if (self->has_inbox && hti_inbox_of(self)->catcher != NULL) {
+        *hti_inbox_of(self)->catcher = *event;
+        return HT_OK;
     }
-    (void)ht_trace_set(&trace);
+    return self->behavior->on_event != NULL
+               ? self->behavior->on_event(self, event)
+               : HT_OK;
 }
 
-static ht_err stash(ht_actor *a, const ht_msg *msg, ht_call call)
+void hti_inbox_release_event(struct hti_inbox *in)
 {
-    struct hti_inbox *in = hti_inbox_of(a);
-    ht_msg *copy;
-
-    forget_ended(a, in);
-    if (hti_is_full(a, in->stash_load, msg->bytes)) {
-        return HT_EBUSY;
+    if (in->event_item != NULL) {
+        in->event_item->release(&in->event_item->item);
     }
-    copy = hti_msg_copy_open(msg, call);
-    if (copy == NULL) {
-        return HT_ENOMEM;
+    if (in->event_text != NULL) {
+        hti_buf_unref(in->event_text);
     }
-    copy->item.pid = a->self_pid;
-    append(&in->stash, &copy->item);
-    in->stash_load += load_of(&copy->item);
-    return HT_OK;
-}
-
-ht_err ht_stash(ht_actor *self, const ht_msg *msg, ht_call call)
-{
-    HTI_ENTER(self);
-
-    if (!hti_is_current(self) || msg == NULL ||
-        (msg->call != NULL) != (call.id != 0) || hti_layer_answers(self)) {
-        return HT_EINVAL;
-    }
-    return hti_inbox_attach(self) == HT_OK ? stash(self, msg, call) : HT_ENOMEM;
-}
-
-void ht_unstash(ht_actor *self)
-{
-    HTI_ENTER(self);
-
-    if (hti_is_current(self) && self->has_inbox) {
-        unstash(self);
-    }
+    in->event_item = NULL;
+    in->event_text = NULL;
+    in->event.kind = 0;
 }

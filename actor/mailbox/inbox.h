@@ -10,25 +10,25 @@
  * - An actor that has put messages aside (the stash) must put them back.
  * - An actor that holds its messages (ht_hold()) must take letters and replies
  *   from behind them.
- * - An actor that pauses (pause.h) must find the end of its pause.
- * - An actor with a filter (filter.h) must take what the filter chooses.
+ * - An actor that pauses (send/pause.h) must find the end of its pause.
+ * - An actor with a filter (run/filter.h) must take what the filter chooses.
  * - With HT_DROP_OLDEST, senders must remove messages from a full mailbox.
  *
  * For such an actor, items move from the mailbox into the inbox, where they
  * still count against the mailbox's limits.  The lists are handled in the order
  * of enum hti_inbox_list, and the mailbox after them.
  *
- * Separate code (inbox_turn.c) runs these actors, so other actors pay only for
- * one test each time they are scheduled.  An inbox stays allocated until the
- * node is freed, even after its actor has ended, so any thread may take its
+ * Separate code (run/inbox_turn.c) runs these actors, so other actors pay only
+ * for one test each time they are scheduled.  An inbox stays allocated until
+ * the node is freed, even after its actor has ended, so any thread may take its
  * lock.  Only the thread that is running the actor may call these functions,
  * unless a comment says otherwise. */
 #ifndef HTI_ACTOR_MAILBOX_INBOX_H
 #define HTI_ACTOR_MAILBOX_INBOX_H
 
-#include "actor/mailbox/mailbox.h"
-#include "actor/sched/fiber.h"
+#include "actor/mailbox/item.h"
 
+struct hti_attachment;
 struct hti_filter;
 struct hti_overload;
 struct hti_timer;
@@ -38,6 +38,36 @@ struct hti_wait;
 struct hti_items {
     struct hti_item *first, *last;
 };
+
+static inline struct hti_item *hti_item_next(const struct hti_item *item)
+{
+    return hti_item_of(
+        atomic_load_explicit(&item->node.next, memory_order_relaxed));
+}
+
+static inline void hti_items_append(struct hti_items *list,
+                                    struct hti_item *item)
+{
+    atomic_store_explicit(&item->node.next, NULL, memory_order_relaxed);
+    if (list->first == NULL) {
+        list->first = item;
+    } else {
+        atomic_store_explicit(&list->last->node.next, &item->node,
+                              memory_order_relaxed);
+    }
+    list->last = item;
+}
+
+/* Removes and returns the first item, or returns NULL. */
+static inline struct hti_item *hti_items_shift(struct hti_items *list)
+{
+    struct hti_item *item = list->first;
+
+    if (item != NULL) {
+        list->first = hti_item_next(item);
+    }
+    return item;
+}
 
 enum hti_inbox_list {
     HTI_AGAIN, /* messages of ht_unstash() */
@@ -65,15 +95,15 @@ struct hti_inbox {
     struct hti_items stash;
     uint64_t stash_load, passed_load; /* HTI_LOAD_* */
 
-    struct hti_attachment *attachment; /* see attach.h; may be NULL */
-    struct hti_filter *filter;         /* see filter.h; may be NULL */
+    struct hti_attachment *attachment; /* see event/enter.h; may be NULL */
+    struct hti_filter *filter;         /* see run/filter.h; may be NULL */
     /* It is set while the mailbox is in trouble (call/shed.h), also if the
      * actor does not use the lists of the inbox. */
     struct hti_overload *overload;
 
     struct hti_timer *pause; /* ends the actor's pause; NULL: it has none */
     ht_ref paused_for;
-    /* The pauses that have timed out in a row: see pause.c. */
+    /* The pauses that have timed out in a row: see send/pause.c. */
     struct hti_jam {
         uint32_t timeouts;
         uint32_t free_casts; /* so many casts start no pause */
@@ -156,15 +186,15 @@ static inline void hti_inbox_leave(struct hti_inbox *in)
     }
 }
 
-/* ---- inbox.c ------------------------------------------------------------ */
+/* ---- taking items -------------------------------------------------------- */
 
 /* Gives a new actor an inbox, if its spec needs it.  Fails with HT_ENOMEM. */
 ht_err hti_inbox_start(ht_actor *actor, const ht_actor_spec *spec);
 /* Gives an inbox to the actor whose callback is running, if it has none.  Fails
  * with HT_ENOMEM. */
 ht_err hti_inbox_attach(ht_actor *self);
-/* The actor has ended: bounce what is in the lists. */
-void hti_inbox_end(ht_actor *actor);
+/* Puts the stashed messages back, before all other items. */
+void hti_inbox_unstash(ht_actor *a);
 
 /* These remove the oldest item, or the oldest message that was seen.  They
  * return NULL if there is none. */
@@ -172,8 +202,6 @@ struct hti_item *hti_inbox_take(ht_actor *actor);
 ht_msg *hti_inbox_take_message(ht_actor *actor);
 /* Works like hti_inbox_take(), but only among the items that were seen. */
 struct hti_item *hti_inbox_take_seen(ht_actor *actor);
-/* Replaces hti_inbox_take() while the actor holds its messages. */
-struct hti_item *hti_inbox_take_unheld(ht_actor *actor);
 /* Removes and returns the oldest item if it is a message.  Otherwise returns
  * NULL. */
 ht_msg *hti_inbox_take_if_message(ht_actor *actor);
@@ -199,16 +227,19 @@ bool hti_inbox_is_empty(ht_actor *actor);
 /* Call it after hti_inbox_take_message() has returned NULL.  Returns whether no
  * message is on its way either. */
 bool hti_inbox_is_drained(ht_actor *actor);
-/* Count an item as handled. */
-void hti_inbox_count(ht_actor *actor, struct hti_item *item);
 
-/* Decides about a message that was charged to a full mailbox, and returns the
- * actor's policy.  If that is HT_DROP_OLDEST, room has been made.  Any thread
- * may call it. */
-ht_mailbox_full
-hti_inbox_overflow(ht_actor *actor, uint64_t pid, uint64_t bytes);
+/* Removes and returns the oldest message, to make room for one of so many bytes
+ * that is charged already.  Returns NULL if there is room, or nothing to drop.
+ * *ret_later is set if another sender is in the middle of a push, so that the
+ * caller must try again.  Any thread may call it. */
+ht_msg *
+hti_inbox_evict(ht_actor *a, uint64_t pid, uint64_t bytes, bool *ret_later);
 
-/* ---- receive.c ---------------------------------------------------------- */
+/* ---- events -------------------------------------------------------------- */
+
+/* Passes an event to on_event(), or to ht_receive_any() if that has asked for
+ * it.  (run) */
+ht_err hti_actor_event(ht_actor *self, const ht_event *event);
 
 /* Releases what hti_inbox.event points to, and clears that event. */
 void hti_inbox_release_event(struct hti_inbox *inbox);
@@ -218,30 +249,5 @@ static inline void hti_inbox_forget_event(struct hti_inbox *inbox)
         hti_inbox_release_event(inbox);
     }
 }
-
-/* ---- batch.c ------------------------------------------------------------ */
-
-/* As hti_msg_run(), for first and the messages behind it. */
-ht_err hti_batch_run(ht_actor *actor, const ht_msg *first);
-
-/* ---- inbox_turn.c ------------------------------------------------------- */
-
-/* Runs the actor's init.  It also returns HT_OK if init has begun to wait. */
-ht_err hti_inbox_run_init(ht_actor *actor);
-/* The next three functions together run or resume one callback.  They are
- * separate so that the switch of stacks happens in the scheduler's loop,
- * because after a switch the processor mispredicts every return.  If
- * hti_inbox_step_begin() returns false, there is nothing to do, and the other
- * two must not be called.  outer is the earlier value of hti_thread.actor. */
-bool hti_inbox_step_begin(ht_actor *actor);
-static inline void hti_inbox_switch(const struct hti_inbox *in)
-{
-    if (in->fiber != NULL) {
-        hti_stack_run(in->fiber->stack, in->result);
-    }
-}
-void hti_inbox_step_end(ht_actor *actor, ht_actor *outer);
-/* Replaces hti_actor_let_go() for an actor with an inbox. */
-void hti_inbox_let_go(ht_actor *actor);
 
 #endif /* HTI_ACTOR_MAILBOX_INBOX_H */

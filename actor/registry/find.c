@@ -10,9 +10,10 @@
  * - :NAME is the actor NAME on this node.
  * - global:NAME is the holder of a global name.
  * - TYPE/ID means an entity, an actor that is addressed by its type and id. */
+#include "actor/registry/find.h"
+
 #include <string.h>
 
-#include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
 #include "base/access/target.h"
@@ -192,4 +193,21 @@ uint64_t hti_receiver_of(ht_node *node, ht_bytes name, bool *ret_is_entity)
     return *ret_is_entity
                ? hti_directory_find(dir, HT_ENTITIES, sizeof(HT_ENTITIES) - 1)
                : pid;
+}
+
+HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
+{
+    const struct hti_parent_ops *ops = hti_parent_ops_of(node);
+    uint64_t next;
+
+    if (ops == NULL) {
+        return 0;
+    }
+    if (name.data != NULL) {
+        hti_directory_await(node->directory);
+    }
+    next = name.data != NULL
+               ? hti_directory_find(node->directory, name.data, name.len)
+               : ops->successor(node->parent_arg, pid);
+    return next != pid ? next : 0;
 }

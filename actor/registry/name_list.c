@@ -3,8 +3,8 @@
  * and those that other nodes have announced. */
 #include <hardtack/layer.h>
 
-#include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
+#include "actor/state/state.h"
 
 void ht_name_each(ht_node *node,
                   void (*fn)(const char *node_name,

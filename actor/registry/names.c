@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/registry/find.h"
 #include "actor/registry/kin.h"
 #include "base/data/bytes.h"
 

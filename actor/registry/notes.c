@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/event/enter.h"
 #include "actor/state/slot.h"
 #include "base/text/utf8.h"
 

@@ -6,13 +6,15 @@
  * again when its names or groups change.  An actor with more than a few names
  * and groups keeps them in a struct hti_target_set, so that a check need not
  * visit each of them. */
+#include "actor/registry/rights.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actor/registry/groups.h"
-#include "actor/registry/rights.h"
 #include "actor/state/slot.h"
+#include "base/access/policy_internal.h"
 
 #define SENDERS        (HTI_MAY_NAMED | HTI_MAY_ASK)
 #define FEW            3 /* names and groups that are walked */

@@ -4,12 +4,12 @@
  * actor references (ht_ref) and Erlang's process ids. */
 #include "actor/remote/erlang.h"
 
-#include <string.h>
-
 #include <hardtack/term.h>
+#include <string.h>
 
 #include "actor/call/call.h"
 #include "actor/registry/groups.h"
+#include "actor/state/slot.h"
 #include "actor/state/state.h"
 #include "base/data/bytes.h"
 

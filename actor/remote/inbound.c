@@ -7,7 +7,10 @@
 #include "actor/call/shed.h"
 #include "actor/event/relation.h"
 #include "actor/registry/directory.h"
+#include "actor/registry/find.h"
 #include "actor/registry/rights.h"
+#include "actor/send/message.h"
+#include "actor/send/put.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
 

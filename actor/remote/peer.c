@@ -6,9 +6,10 @@
 #include "actor/call/call.h"
 #include "actor/call/cancel.h"
 #include "actor/event/relation.h"
+#include "actor/mailbox/control.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
-#include "actor/run/lifecycle.h"
+#include "actor/state/slot.h"
 
 /* ---- signals ------------------------------------------------------------ */
 

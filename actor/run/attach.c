@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* attach.c - implements the actors that belong to a thread of the program
- * (attach.h).
- *
- * The attachment's lock decides who is the actor's runner.  A scheduler holds
- * it for a whole turn, which is short.  The thread only sets `is_inside` under
- * it, because it may stay inside for long, and a scheduler must not wait. */
+/* attach.c - starts, runs and ends the actors that belong to a thread of the
+ * program (attach.h). */
 #include "actor/run/attach.h"
 
 #include <errno.h>
@@ -15,43 +11,16 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "actor/call/call.h"
+#include "actor/event/attachment.h"
 #include "actor/event/relation.h"
 #include "actor/inspect/serve.h"
+#include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/run/lifecycle.h"
 #include "actor/run/wait.h"
+#include "actor/sched/sched.h"
 #include "base/os/clock.h"
 #include "base/report/invalid.h"
-
-struct hti_attachment {
-    struct ht_actor handle;
-    int fd;
-    unsigned epoch; /* the node's: see hti_rt_begin_epoch() */
-    long thread_id;
-    bool is_main; /* The thread is the first one of the process. */
-    /* It has the thread's deadlines and descriptors.  Unlike the actor's home,
-     * it does not change when the actor is stolen. */
-    struct hti_sched *sched;
-
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    _Atomic(ht_actor *) actor; /* NULL once it has ended */
-    bool is_inside;
-    bool is_woken; /* A turn has found the thread inside. */
-    bool is_readable;
-    bool is_detached; /* The thread is done with the attachment. */
-    /* This holds what the last receive has returned, once the actor has ended.
-     * Its event is the copy of hti_attachment_keep(). */
-    struct hti_inbox kept;
-
-    /* Only the thread uses these. */
-    struct hti_attachment *next;
-    struct hti_thread outer; /* its state before it has entered */
-    int cancel_state;
-};
-
-_Thread_local struct hti_attachment *hti_attachments;
 
 static pthread_once_t exit_once = PTHREAD_ONCE_INIT;
 static pthread_key_t exit_key;
@@ -69,27 +38,8 @@ static void attachment_free(struct hti_attachment *at)
 
 /* ---- while the thread is outside ---------------------------------------- */
 
-/* The lock must be held for all functions of this section. */
-static void set_readable(struct hti_attachment *at, bool on)
-{
-    if (on != at->is_readable) {
-        at->is_readable = on;
-        (void)(on ? eventfd_write(at->fd, 1)
-                  : eventfd_read(at->fd, &(eventfd_t){0}));
-    }
-}
-
-/* Lets the descriptor tell whether the thread has something to receive.  A new
- * item counts too, until a turn has found that it is not for the program. */
-static void refresh(struct hti_attachment *at, ht_actor *a)
-{
-    set_readable(
-        at, (atomic_load(&a->control) & HTI_CONTROL_ENDS) != 0 ||
-                (hti_inbox_of(a)->pause == NULL && !hti_inbox_is_empty(a)));
-}
-
 /* The thread may still read what it has received, also after the node is freed.
- * So that moves out of the slot. */
+ * So that moves out of the slot.  The lock must be held. */
 static void part(struct hti_attachment *at, struct hti_inbox *in)
 {
     at->kept.received = in->received;
@@ -104,9 +54,10 @@ static void part(struct hti_attachment *at, struct hti_inbox *in)
     in->event.kind = 0;
     in->attachment = NULL;
     atomic_store(&at->actor, NULL);
-    set_readable(at, true);
+    hti_attachment_set_readable(at, true);
 }
 
+/* The lock must be held. */
 static void serve(struct hti_attachment *at, ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_of(a);
@@ -126,7 +77,7 @@ static void serve(struct hti_attachment *at, ht_actor *a)
         return;
     }
     hti_wait_handle_urgent(a);
-    refresh(at, a);
+    hti_attachment_refresh(at, a);
     in->idle = !hti_inbox_has_new(a);
 }
 
@@ -147,133 +98,6 @@ void hti_attachment_turn(struct hti_attachment *at)
     if (is_last) {
         attachment_free(at);
     }
-}
-
-/* ---- entering and leaving ----------------------------------------------- */
-
-/* The handle is not read, because it may be another thread's, and be freed. */
-static struct hti_attachment **place_of(const ht_actor *handle)
-{
-    struct hti_attachment **place = &hti_attachments;
-
-    while (*place != NULL && &(*place)->handle != handle) {
-        place = &(*place)->next;
-    }
-    return place;
-}
-
-static bool is_alive(const struct hti_attachment *at)
-{
-    return at->epoch == hti_epoch && at->actor != NULL;
-}
-
-/* Returns the slot, or NULL if the actor has ended. */
-static ht_actor *go_inside(struct hti_attachment *at)
-{
-    ht_actor *a;
-
-    pthread_mutex_lock(&at->lock);
-    a = at->actor;
-    at->is_inside = a != NULL;
-    pthread_mutex_unlock(&at->lock);
-    if (a == NULL) {
-        return NULL;
-    }
-    /* A thread that is cancelled in a wait would stay inside for ever. */
-    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &at->cancel_state);
-    at->outer = hti_thread;
-    hti_thread.node = NULL;
-    hti_thread.lost = a->node;
-    hti_thread.sched = at->sched;
-    hti_thread.in_turn = false;
-    hti_thread.actor = a;
-    a->state = at->handle.state;
-    return a;
-}
-
-struct hti_entry hti_attachment_enter(const ht_actor *self,
-                                      const char *function)
-{
-    struct hti_attachment *at = *place_of(self);
-
-    if (at != NULL && !at->is_inside) {
-        return (struct hti_entry){is_alive(at) ? go_inside(at) : NULL, at};
-    }
-    if (at != NULL && at->actor == hti_thread.actor) {
-        return (struct hti_entry){hti_thread.actor, NULL};
-    }
-    if (self != NULL) {
-        ht_log_mistake(self->node, function,
-                       "only the actor's own callbacks, or the thread that has "
-                       "attached it, may pass it as self");
-    }
-    return (struct hti_entry){0};
-}
-
-static void tell_waiting_senders(ht_actor *a)
-{
-    if (atomic_load(&a->waiters)) {
-        hti_relation_check_writable(a);
-    }
-}
-
-/* Only a scheduler ends the actor.  If this thread did, the node could be freed
- * before the thread has returned from the runtime. */
-void hti_attachment_leave(struct hti_attachment *at)
-{
-    ht_trace trace = hti_thread.trace;
-    int cancel_state = at->cancel_state;
-    ht_actor *a;
-
-    if (!at->is_inside) {
-        return;
-    }
-    a = at->actor;
-    /* What the thread does next need not be for the call that it has taken. */
-    a->serving = 0;
-    if (hti_inbox_of(a)->cancelled) {
-        (void)hti_actor_control(a->node, a->self_pid, HTI_CONTROL_STOP,
-                                HT_EXIT_DRAINED, "drained");
-    }
-    tell_waiting_senders(a);
-    pthread_mutex_lock(&at->lock);
-    refresh(at, a);
-    at->outer.trace = trace;
-    at->outer.user = hti_thread.user;
-    hti_thread = at->outer;
-    at->is_inside = false;
-    if (atomic_load(&a->control) != 0 || hti_inbox_has_new(a)) {
-        hti_actor_wake(a);
-    }
-    pthread_mutex_unlock(&at->lock);
-    (void)pthread_setcancelstate(cancel_state, &cancel_state);
-}
-
-ht_ref hti_attached_ref(const ht_node *node)
-{
-    const struct hti_attachment *at = hti_attachments;
-
-    while (at != NULL && (at->handle.node != node || !is_alive(at))) {
-        at = at->next;
-    }
-    return at != NULL ? ht_self(&at->handle) : (ht_ref){0};
-}
-
-ht_node *hti_rt_node_of_thread(void)
-{
-    const struct hti_attachment *at = hti_attachments;
-
-    if (hti_thread.actor != NULL) {
-        return hti_thread.actor->node;
-    }
-    return at != NULL && is_alive(at) ? at->handle.node : NULL;
-}
-
-ht_actor *hti_handle_of(ht_actor *a)
-{
-    struct hti_attachment *at = hti_inbox_of(a)->attachment;
-
-    return at != NULL ? &at->handle : a;
 }
 
 /* ---- while the thread is inside ----------------------------------------- */
@@ -309,7 +133,7 @@ ht_err hti_attachment_wait(struct hti_attachment *at,
                                   hti_inbox_of(a)->result == HT_OK);
             return hti_inbox_of(a)->result;
         }
-        tell_waiting_senders(a);
+        hti_tell_waiting_senders(a);
         if (!hti_inbox_has_new(a)) {
             await_turn(at, deadline_ns);
         }
@@ -473,7 +297,7 @@ int ht_attach_fd(const ht_actor *self)
         return -1;
     }
     /* The thread enters the actor, so that the node is not freed meanwhile. */
-    if (*place_of(self) != NULL) {
+    if (*hti_attachment_place_of(self) != NULL) {
         HTI_ENTER(self);
 
         if (self != NULL) {
@@ -485,7 +309,7 @@ int ht_attach_fd(const ht_actor *self)
 
 void ht_detach(ht_actor *self)
 {
-    struct hti_attachment **place = place_of(self), *at = *place;
+    struct hti_attachment **place = hti_attachment_place_of(self), *at = *place;
 
     if (at != NULL) {
         *place = at->next;

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* batch.c - implements ht_behavior.handle_batch, which gives an actor several
  * waiting messages in one callback. */
-#include "actor/call/call.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/run/deliver.h"
+#include "actor/run/inbox_turn.h"
+#include "actor/send/message.h"
 
 struct batch {
     const ht_msg **msgs;

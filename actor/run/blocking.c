@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "actor/event/enter.h"
 #include "actor/mailbox/mailbox.h"
 #include "actor/trace/trace.h"
 #include "base/os/thread.h"

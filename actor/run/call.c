@@ -8,8 +8,15 @@
  * caller claims the record and returns the error.  If the callee's node has
  * just gone down, the code that handles that event may have claimed it first.
  * The error then arrives as the answer of the call instead. */
+#include "actor/run/call.h"
+
 #include "actor/call/call.h"
 #include "actor/call/shed.h"
+#include "actor/event/enter.h"
+#include "actor/run/wait.h"
+#include "actor/send/message.h"
+#include "actor/send/put.h"
+#include "actor/send/send.h"
 #include "actor/trace/trace.h"
 
 HTI_FLAT ht_err hti_call_post(ht_node *node,

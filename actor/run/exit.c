@@ -20,21 +20,23 @@
  * stop or a kill does not find it.  So a limit of time never cuts step 5 short,
  * in which each owned actor has limits of its own. */
 #include <assert.h>
-#include <string.h>
 
 #include "actor/call/call.h"
 #include "actor/event/fd_watch.h"
 #include "actor/event/relation.h"
 #include "actor/event/timer.h"
 #include "actor/inspect/serve.h"
+#include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/notes.h"
+#include "actor/run/deliver.h"
 #include "actor/run/lifecycle.h"
 #include "actor/run/stop_pace.h"
+#include "actor/run/turn.h"
 #include "actor/sched/handoff.h"
+#include "actor/sched/sched.h"
 #include "actor/state/birth.h"
-#include "actor/trace/trace.h"
 #include "base/os/error_message.h"
 
 /* The most lines HT-ACTOR-FAILED and HT-INVALID together in a second. */
@@ -169,22 +171,13 @@ static HTI_RARE void linger(ht_actor *a)
     }
 }
 
-/* Returns NULL if the text is empty or memory is short. */
-static char *copy_of(const char *text)
-{
-    size_t len = text != NULL ? strlen(text) : 0;
-    char *copy = len > 0 ? hti_alloc(len + 1) : NULL;
-
-    return copy != NULL ? memcpy(copy, text, len + 1) : NULL;
-}
-
 static HTI_RARE struct remains *remains_new(const ht_actor *a, const char *text)
 {
     size_t count = hti_relation_list_owned(a, NULL, SIZE_MAX);
     struct remains *r = hti_zalloc(sizeof(*r) + count * sizeof(r->owned[0]));
 
     if (r != NULL) {
-        r->text = copy_of(text);
+        r->text = hti_exit_text_copy(text);
         r->count = hti_relation_list_owned(a, r->owned, count);
     }
     return r;
@@ -363,57 +356,6 @@ void hti_actors_resume_ends(ht_node *node)
 }
 
 /* ---- stop, kill, drain -------------------------------------------------- */
-
-/* A stand-in ends when its actor has ended, or when the node stops. */
-static bool is_passed_on(ht_node *node, uint64_t pid)
-{
-    return hti_pid_process(pid) != 0 && hti_parent_ops_of(node) != NULL &&
-           !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
-}
-
-ht_err hti_actor_control_here(ht_node *node,
-                              uint64_t pid,
-                              uint32_t control,
-                              ht_exit_kind kind,
-                              const char *text)
-{
-    char *copy = copy_of(text);
-    ht_actor *a = hti_actor_lock(node, pid);
-    uint32_t old;
-
-    if (a == NULL) {
-        hti_free(copy);
-        return HT_ENOPROC;
-    }
-    old = atomic_fetch_or(&a->control, control);
-    /* The reason is that of the first failure, or else of the first stop. */
-    if ((control & ~old & (HTI_CONTROL_STOP | HTI_CONTROL_FAIL)) != 0) {
-        char *before = a->stop_text;
-
-        a->stop_kind = kind;
-        a->stop_text = copy;
-        copy = before;
-    }
-    hti_actor_unlock(a);
-    hti_free(copy);
-    hti_actor_wake(a);
-    return HT_OK;
-}
-
-ht_err hti_actor_control(ht_node *node,
-                         uint64_t pid,
-                         uint32_t control,
-                         ht_exit_kind kind,
-                         const char *text)
-{
-    if (!is_passed_on(node, pid)) {
-        return hti_actor_control_here(node, pid, control, kind, text);
-    }
-    hti_parent_ops_of(node)->control(
-        node->parent_arg, pid, control,
-        &(ht_exit){kind, text != NULL ? text : ""});
-    return HT_OK;
-}
 
 static ht_err on_mark(ht_actor *self, void *letter)
 {

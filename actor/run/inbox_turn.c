@@ -7,12 +7,20 @@
  * another thread.  So the callback's own stack cannot keep track of the current
  * thread and scheduler.  This file does that bookkeeping on the thread's stack,
  * before and after each part of the callback. */
+#include "actor/run/inbox_turn.h"
+
 #include "actor/inspect/serve.h"
+#include "actor/mailbox/control.h"
+#include "actor/run/attach.h"
+#include "actor/run/deliver.h"
 #include "actor/run/filter.h"
 #include "actor/run/lifecycle.h"
+#include "actor/run/turn.h"
 #include "actor/run/wait.h"
 #include "actor/sched/fiber.h"
 #include "actor/sched/handoff.h"
+#include "actor/sched/sched.h"
+#include "actor/send/message.h"
 #include "actor/send/pause.h"
 #include "actor/trace/trace.h"
 

@@ -9,7 +9,9 @@
 #include "actor/inspect/serve.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/sched/handoff.h"
+#include "actor/send/message.h"
 #include "actor/trace/trace.h"
+#include "base/os/error_message.h"
 #include "base/text/term_mark.h"
 #include "base/text/user_mark.h"
 
@@ -169,79 +171,4 @@ bool ht_is_waiting(const ht_actor *self)
 bool ht_has_failed(const ht_actor *self)
 {
     return hti_is_current(self) && hti_has_failed(self);
-}
-
-/* ---- letters ------------------------------------------------------------ */
-
-void *ht_letter_new(size_t size)
-{
-    struct hti_letter *letter = hti_alloc(sizeof(*letter) + size);
-
-    return letter != NULL ? letter + 1 : NULL;
-}
-
-void ht_letter_free(void *letter)
-{
-    if (letter != NULL) {
-        hti_free((struct hti_letter *)letter - 1);
-    }
-}
-
-void ht_letter_send(ht_node *node,
-                    ht_ref to,
-                    void *letter,
-                    ht_err (*run)(ht_actor *self, void *letter),
-                    void (*drop)(void *letter))
-{
-    struct hti_letter *head = (struct hti_letter *)letter - 1;
-
-    *head = (struct hti_letter){
-        .item.kind = HTI_ITEM_LETTER, .run = run, .drop = drop};
-    if (hti_post(node, hti_is_local(node, to) ? to.pid : 0, &head->item) !=
-        HT_OK) {
-        drop(letter);
-    }
-}
-
-/* ---- messages, time and chance ------------------------------------------ */
-
-const char *ht_msg_name(const ht_msg *msg)
-{
-    return msg->item.named ? msg->variant + strlen(msg->variant) + 1 : NULL;
-}
-
-uint64_t ht_msg_deadline_ms(const ht_msg *msg)
-{
-    return msg->call == NULL || msg->call->deadline_ns == UINT64_MAX
-               ? UINT64_MAX
-               : msg->call->deadline_ns / 1000000;
-}
-
-uint64_t ht_wall_ms(ht_node *node)
-{
-    return node->host->wall_ms != NULL ? node->host->wall_ms(node->host_arg)
-                                       : ht_now_ms(node);
-}
-
-void ht_entities_set_clock(ht_node *node, uint64_t offset_ms)
-{
-    atomic_store(&node->entities_offset_ms, offset_ms);
-}
-
-uint64_t ht_entities_clock(ht_node *node)
-{
-    return atomic_load(&node->entities_offset_ms);
-}
-
-uint64_t ht_random(ht_node *node)
-{
-    uint64_t bits;
-
-    hti_rt_random(node, &bits, sizeof(bits));
-    return bits;
-}
-
-const void *ht_simulated_disks(const ht_node *node)
-{
-    return node->host->disks;
 }

@@ -8,10 +8,6 @@
 
 #include "actor/state/state.h"
 
-/* The reason with which actors end when their node or process stops.  Deputies
- * of every release recognise it. */
-#define HTI_NODE_STOPS "node is stopping"
-
 /* Works like ht_spawn(), and gives the actor these HTI_ACTOR_* flags. */
 ht_err hti_spawn_flagged(ht_node *node,
                          const ht_actor_spec *spec,
@@ -27,6 +23,18 @@ ht_err hti_spawn_stand_in(ht_node *node,
                           uint64_t pid,
                           void (*born)(ht_actor *self),
                           ht_ref *ret_ref);
+
+/* Spawns an actor from a callback, and runs its init at once.  The caller stays
+ * the runner of the new actor, which therefore gets no turn and cannot end
+ * until the caller passes it to hti_actor_let_go().  spec has passed
+ * hti_spec_check(), has no link, and names the caller's scheduler if any. Takes
+ * ownership of birth even after an error, and fails as ht_spawn(). */
+ht_err hti_spawn_held(ht_node *node,
+                      const ht_actor_spec *spec,
+                      struct hti_kind_birth *birth,
+                      ht_actor **ret_actor);
+/* Returns HT_EINVAL, and logs why, if ht_spawn() would refuse the spec. */
+ht_err hti_spec_check(ht_node *node, const ht_actor_spec *spec);
 
 /* Runs init for an actor that an ordinary thread has spawned and waits for.
  * (run) */
@@ -60,28 +68,7 @@ void hti_actor_abandon(ht_actor *actor, ht_err err);
  * ht_actor_fail() on this thread meanwhile, or else the text of err. */
 void hti_init_failure_clear(void);
 const char *hti_init_failure(ht_err err);
-/* Returns the HTI_CONTROL_* bit that a request to end with this kind needs. */
-static inline uint32_t hti_control_of(ht_exit_kind kind)
-{
-    return kind == HT_EXIT_KILLED    ? HTI_CONTROL_KILL
-           : kind == HT_EXIT_DRAINED ? HTI_CONTROL_DRAIN
-                                     : HTI_CONTROL_STOP;
-}
-/* Asks an actor to end.  control has HTI_CONTROL_* bits, and text is copied.
- * Fails with HT_ENOPROC if the actor has ended. */
-ht_err hti_actor_control(ht_node *node,
-                         uint64_t pid,
-                         uint32_t control,
-                         ht_exit_kind kind,
-                         const char *text);
 /* Works like ht_stop() for an actor of any node, with any reason. */
 ht_err hti_actor_stop(ht_node *node, ht_ref ref, const ht_exit *why);
-/* Works like hti_actor_control(), but ends a stand-in itself instead of the
- * actor that it stands for. */
-ht_err hti_actor_control_here(ht_node *node,
-                              uint64_t pid,
-                              uint32_t control,
-                              ht_exit_kind kind,
-                              const char *text);
 
 #endif /* HTI_ACTOR_RUN_LIFECYCLE_H */

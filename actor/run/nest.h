@@ -11,6 +11,7 @@
 #define HTI_ACTOR_RUN_NEST_H
 
 #include "actor/mailbox/inbox.h"
+#include "actor/run/inbox_turn.h"
 #include "actor/sched/fiber.h"
 
 /* Where the innermost init of this thread has begun. */

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "actor/mailbox/inbox.h"
+#include "actor/run/turn.h"
 #include "actor/sched/run_queue.h"
+#include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 
 /* A poll looks at no more actors than this, and at no more items. */

@@ -9,9 +9,13 @@
 
 #include "actor/call/call.h"
 #include "actor/event/relation.h"
+#include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
-#include "actor/run/lifecycle.h"
+#include "actor/run/attach.h"
+#include "actor/run/deliver.h"
+#include "actor/run/turn.h"
 #include "actor/run/wait.h"
+#include "actor/send/message.h"
 
 /* ---- messages ----------------------------------------------------------- */
 
@@ -94,30 +98,6 @@ ht_err ht_receive(ht_actor *self,
 }
 
 /* ---- events ------------------------------------------------------------- */
-
-ht_err hti_actor_event(ht_actor *self, const ht_event *event)
-{
-    if (self->has_inbox && hti_inbox_of(self)->catcher != NULL) {
-        *hti_inbox_of(self)->catcher = *event;
-        return HT_OK;
-    }
-    return self->behavior->on_event != NULL
-               ? self->behavior->on_event(self, event)
-               : HT_OK;
-}
-
-void hti_inbox_release_event(struct hti_inbox *in)
-{
-    if (in->event_item != NULL) {
-        in->event_item->release(&in->event_item->item);
-    }
-    if (in->event_text != NULL) {
-        hti_buf_unref(in->event_text);
-    }
-    in->event_item = NULL;
-    in->event_text = NULL;
-    in->event.kind = 0;
-}
 
 /* Runs an item, and returns the event that it has raised.  The kind of the
  * result is 0 if it has raised none. */

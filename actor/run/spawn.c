@@ -10,14 +10,17 @@
 #include <hardtack/carry.h>
 
 #include "actor/event/relation.h"
+#include "actor/event/sender.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
+#include "actor/run/deliver.h"
 #include "actor/run/lifecycle.h"
 #include "actor/run/nest.h"
+#include "actor/run/turn.h"
 #include "actor/run/wait.h"
 #include "actor/sched/handoff.h"
+#include "actor/sched/sched.h"
 #include "actor/state/birth.h"
-#include "actor/trace/trace.h"
 #include "base/data/bytes.h"
 #include "base/os/latch.h"
 #include "base/report/invalid.h"
@@ -525,32 +528,7 @@ ht_err ht_spawn(ht_node *node, const ht_actor_spec *spec, ht_ref *ret_ref)
     return hti_spawn_flagged(node, spec, 0, ret_ref);
 }
 
-/* ---- what an actor knows of itself -------------------------------------- */
-
-ht_ref ht_self(const ht_actor *self)
-{
-    return (ht_ref){.node = self->node->local_handle, .pid = self->self_pid};
-}
-
-ht_node *ht_actor_node(const ht_actor *self)
-{
-    return self->node;
-}
-
-void *ht_state(const ht_actor *self)
-{
-    return self->state;
-}
-
-const ht_behavior *hti_actor_behavior(const ht_actor *self)
-{
-    return self->behavior;
-}
-
-const ht_msg **hti_actor_served(ht_actor *self)
-{
-    return &self->served;
-}
+/* ---- what an actor sets for itself -------------------------------------- */
 
 void ht_set_state(ht_actor *self, void *state)
 {

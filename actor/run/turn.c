@@ -2,16 +2,22 @@
 /* turn.c - runs an actor's turn, which is its time slice on a scheduler.  A
  * turn takes items out of the mailbox and runs the callback for each, until its
  * time is over (sched/slice.h). */
+#include "actor/run/turn.h"
+
 #include "actor/call/call.h"
 #include "actor/event/fd_watch.h"
 #include "actor/event/relation.h"
 #include "actor/event/timer.h"
 #include "actor/inspect/serve.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/mailbox/mailbox.h"
+#include "actor/run/deliver.h"
+#include "actor/run/inbox_turn.h"
 #include "actor/run/lifecycle.h"
 #include "actor/sched/affinity.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/slice.h"
+#include "actor/send/message.h"
 #include "actor/trace/trace.h"
 #include "base/data/mem_cache.h"
 

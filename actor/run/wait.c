@@ -8,16 +8,18 @@
 #include "actor/run/wait.h"
 
 #include <hardtack/layer.h>
-#include <stdio.h>
 
 #include "actor/call/call.h"
 #include "actor/call/cancel.h"
 #include "actor/event/relation.h"
 #include "actor/event/timer.h"
-#include "actor/registry/directory.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/run/attach.h"
+#include "actor/run/deliver.h"
+#include "actor/run/turn.h"
 #include "actor/sched/fiber.h"
+#include "actor/sched/sched.h"
 #include "actor/send/pause.h"
-#include "base/text/utf8.h"
 
 /* ---- the runner --------------------------------------------------------- */
 
@@ -267,21 +269,6 @@ void hti_wait_fini(struct hti_wait *wait)
     }
 }
 
-void hti_wait_signal(struct hti_wait *wait)
-{
-    ht_actor *a = wait->actor;
-
-    if (a == NULL) {
-        hti_latch_open(&wait->latch);
-        return;
-    }
-    /* The wait may be gone after this, but a slot never is. */
-    atomic_store_explicit(&wait->signalled, true, memory_order_release);
-    if (hti_actor_alert_now(a)) {
-        hti_schedule(a);
-    }
-}
-
 /* Suspends the callback even if the wait has ended already, so that a callback
  * that waits in a loop lets other actors run. */
 ht_err hti_wait_until(struct hti_wait *wait,
@@ -336,77 +323,4 @@ ht_err ht_sleep(ht_actor *self, uint32_t ms)
 
     return hti_is_current(self) ? hti_pause(self->node, ms, "time to pass")
                                 : HT_EINVAL;
-}
-
-/* ---- seen from other threads -------------------------------------------- */
-
-/* What a wait points to is valid only while it lasts. */
-struct copy {
-    enum hti_wait_kind kind;
-    char what[64], name[HTI_NAME_BYTES_MAX + 1];
-    ht_ref callee;
-};
-
-static void
-copy_call(const struct hti_view *call, const char *whom, struct copy *copy)
-{
-    ht_bytes name =
-        whom[0] != '\0' ? (ht_bytes){whom, strlen(whom)} : call->to_name;
-
-    copy->callee = (ht_ref){call->node, call->to};
-    hti_utf8_copy_printable(copy->what, sizeof(copy->what), call->variant.data,
-                            call->variant.len);
-    hti_utf8_copy_printable(copy->name, sizeof(copy->name), name.data,
-                            name.len);
-}
-
-/* Copies the description of the actor's wait.  Returns false if it does not
- * wait. */
-static bool copy_wait(const ht_actor *a, struct copy *ret_copy)
-{
-    struct hti_inbox *in = hti_inbox_of(a);
-    const struct hti_wait *wait;
-
-    if (in == NULL) {
-        return false;
-    }
-    hti_spin_lock(&in->lock);
-    wait = hti_inbox_wait(in);
-    if (wait != NULL) {
-        *ret_copy = (struct copy){.kind = wait->kind};
-        strncat(ret_copy->what, wait->what, sizeof(ret_copy->what) - 1);
-        if (wait->call != NULL) {
-            copy_call(wait->call, wait->what, ret_copy);
-        }
-    }
-    hti_spin_unlock(&in->lock);
-    return wait != NULL;
-}
-
-bool hti_wait_is_busy(const ht_actor *a)
-{
-    struct copy copy;
-
-    return copy_wait(a, &copy) && copy.kind <= HTI_WAIT_ANSWER;
-}
-
-void hti_wait_describe(const ht_actor *a, char *text, size_t size)
-{
-    struct copy c = {.what = ""};
-    const char *name = c.name;
-
-    if (!copy_wait(a, &c) || c.callee.node == 0) {
-        (void)hti_utf8_copy(text, size, c.what, SIZE_MAX);
-        return;
-    }
-    if (name[0] == '\0' && hti_is_local(a->node, c.callee)) {
-        name = hti_directory_name(a->node->directory, c.callee.pid, c.name);
-    }
-    if (name[0] == '\0') {
-        snprintf(c.name, sizeof(c.name), "%llu",
-                 (unsigned long long)c.callee.pid);
-    }
-    (void)hti_utf8_format(
-        text, size, "%s of %s%s", c.what[0] != '\0' ? c.what : "a call", c.name,
-        hti_is_local(a->node, c.callee) ? "" : " on another node");
 }

@@ -21,38 +21,9 @@
 
 #include <stdatomic.h>
 
-#include "actor/runtime.h"
+#include "actor/mailbox/wait_signal.h"
 #include "base/os/latch.h"
 #include "base/os/stack.h"
-
-/* Says what cancels the wait of an actor.  Each kind adds to the kind before
- * it. */
-enum hti_wait_kind {
-    HTI_WAIT_BRIEF,  /* nothing: another thread is about to signal */
-    HTI_WAIT_ANSWER, /* a kill, the failure of a linked actor, the node's end */
-    HTI_WAIT_PAUSE,  /* also ht_stop() */
-    /* The next two also end when the actor has something to receive, and are
-     * cancelled by ht_drain() once nothing is left. */
-    HTI_WAIT_MESSAGE, /* takes a message into hti_inbox.received */
-    HTI_WAIT_ITEM,    /* takes any item into hti_wait.item */
-};
-
-struct hti_wait {
-    ht_actor *actor; /* NULL: a thread waits */
-    /* These describe the wait to operators, and are borrowed.  call may be set
-     * after hti_wait_init(); what is then "" or the name of the callee. */
-    const char *what;
-    const struct hti_view *call;
-    struct hti_item *item; /* the result of HTI_WAIT_ITEM */
-
-    /* private */
-    enum hti_wait_kind kind;
-    _Atomic bool signalled;
-    bool expired;
-    struct hti_timer *timer;
-    ht_node *node;
-    struct hti_latch latch;
-};
 
 /* Returns whether the caller may wait.  An ordinary thread may, if the node has
  * threads or is simulated.  A callback may, if its actor belongs to the node
@@ -74,9 +45,6 @@ HT_MUSTUSE ht_err hti_wait_init(struct hti_wait *wait,
 /* Call it after the wait has returned HT_OK, or when nobody can signal it any
  * more. */
 void hti_wait_fini(struct hti_wait *wait);
-/* Ends the wait.  Any thread may call it, but only once.  It may be called
- * before hti_wait_for(). */
-void hti_wait_signal(struct hti_wait *wait);
 /* Waits for the signal, for at most ms, which may be HT_INFINITE.  Fails with
  * HT_ETIMEDOUT, HT_ECANCELLED or HT_ENOMEM, and may then be called again. */
 ht_err
@@ -101,10 +69,5 @@ void hti_wait_handle_urgent(ht_actor *actor);
 /* For the runner of an actor that waits: true if the wait has ended, and the
  * callback must be resumed. */
 bool hti_wait_poll(ht_actor *actor);
-
-/* Any thread: whether the actor waits for an answer. */
-bool hti_wait_is_busy(const ht_actor *actor);
-/* Any thread: write what the actor waits for, or "". */
-void hti_wait_describe(const ht_actor *actor, char *text, size_t size);
 
 #endif /* HTI_ACTOR_RUN_WAIT_H */

@@ -30,19 +30,17 @@
  * new thread with hti_use().  While that thread is in a callback, the borrower
  * uses the watchdog's protocol and need not wait.  Otherwise that thread stands
  * aside before its next round. */
+#include "actor/sched/handoff.h"
+
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "actor/registry/directory.h"
-#include "actor/registry/groups.h"
-#include "actor/registry/notes.h"
 #include "actor/sched/busy.h"
-#include "actor/sched/handoff.h"
+#include "actor/sched/sched.h"
 #include "base/os/clock.h"
 #include "base/text/utf8.h"
 
@@ -50,7 +48,6 @@
 #define BARRIER          8
 #define BARRIER_REGISTER 16
 
-#define LOCK_TRIES       200  /* of a millisecond each */
 #define SLOW_MS          1000 /* a callback is slow after this time */
 
 ht_err hti_sched_threads_new(ht_node *node)
@@ -236,89 +233,6 @@ void hti_sched_stand_aside(struct hti_sched *s)
 
 /* ---- the watchdog ------------------------------------------------------- */
 
-static const char *label_of(const ht_actor *a)
-{
-    return a->layer != NULL && a->label != NULL ? a->label : "";
-}
-
-/* Returns an actor's label, or else its name, or else its pid. */
-static const char *name_of(ht_node *node,
-                           uint64_t pid,
-                           const char *label,
-                           char buf[HTI_NAME_BYTES_MAX + 1])
-{
-    if (label[0] != '\0') {
-        return label;
-    }
-    if (hti_directory_name(node->directory, pid, buf)[0] == '\0') {
-        snprintf(buf, HTI_NAME_BYTES_MAX + 1, "%llu", (unsigned long long)pid);
-    }
-    return buf;
-}
-
-/* Works like name_of(), but includes the text of ht_set_label().  The metrics
- * do without that, because two actors may have the same. */
-static const char *title_of(ht_node *node,
-                            uint64_t pid,
-                            const char *label,
-                            char buf[HTI_NAME_BYTES_MAX + 1])
-{
-    char name[HTI_NAME_BYTES_MAX + 1];
-
-    (void)hti_directory_name(node->directory, pid, name);
-    return label[0] == '\0' && hti_actor_title(node, pid, name, buf)[0] != '\0'
-               ? buf
-               : name_of(node, pid, label, buf);
-}
-
-/* A thread may have crashed while it held the directory's lock, so the report
- * of a crash waits only briefly for that lock. */
-static bool can_look_up_names(ht_node *node)
-{
-    for (unsigned i = 0; i < LOCK_TRIES; i++) {
-        if (pthread_mutex_trylock(&node->directory->lock) == 0) {
-            pthread_mutex_unlock(&node->directory->lock);
-            return true;
-        }
-        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
-    }
-    return false;
-}
-
-static const char *message_of(const ht_actor *a)
-{
-    const struct hti_sched_thread *w = hti_thread.sched_thread;
-
-    if (w == NULL) { /* the node is single-threaded */
-        return a->served != NULL ? ht_msg_variant(a->served) : "";
-    }
-    /* Only init runs inside the callback of another actor. */
-    return w->actor == a ? w->what : "(init)";
-}
-
-const char *hti_sched_running(char *actor, size_t actor_len)
-{
-    const ht_actor *a = hti_thread.actor;
-    const struct hti_job_owner *owner = hti_thread.job_for;
-    char buf[HTI_NAME_BYTES_MAX + 1];
-    const char *name = "", *message = "";
-
-    if (a != NULL) {
-        name = label_of(a);
-        if (name[0] == '\0' && can_look_up_names(a->node)) {
-            name = title_of(a->node, a->self_pid, "", buf);
-        }
-        message = message_of(a);
-    } else if (owner != NULL) {
-        if (can_look_up_names(owner->node)) {
-            name = title_of(owner->node, owner->pid, "", buf);
-        }
-        message = "(job)";
-    }
-    (void)hti_utf8_copy(actor, actor_len, name, SIZE_MAX);
-    return message;
-}
-
 bool hti_sched_callback(ht_node *node, unsigned index, struct hti_callback *ret)
 {
     struct hti_sched_thread *w;
@@ -377,7 +291,8 @@ static void note_slow(struct hti_sched_thread *w)
         hti_utf8_copy_printable(w->slow.message, sizeof(w->slow.message),
                                 w->what, strlen(w->what));
         hti_utf8_copy_printable(w->slow.label, sizeof(w->slow.label),
-                                label_of(w->actor), strlen(label_of(w->actor)));
+                                hti_layer_label_of(w->actor),
+                                strlen(hti_layer_label_of(w->actor)));
         atomic_fetch_add_explicit(&w->node->slow, 1, memory_order_relaxed);
     }
     w->slow.ms = w->untold_ms = due_ms(w);
@@ -458,28 +373,6 @@ struct hti_look hti_sched_look(ht_node *node)
     return look;
 }
 
-void hti_sched_tell_slow(ht_node *node)
-{
-    for (unsigned i = 0; i < node->sched_threads_count; i++) {
-        struct hti_sched_thread *w = &node->sched_threads[i];
-        char name[HTI_NAME_BYTES_MAX + 1];
-        struct hti_slow slow;
-        uint64_t ms;
-
-        pthread_mutex_lock(&node->handoff_lock);
-        slow = w->slow;
-        ms = w->untold_ms;
-        w->untold_ms = 0;
-        pthread_mutex_unlock(&node->handoff_lock);
-        if (ms != 0) {
-            hti_log(&node->log, HT_LOG_WARN, "HT-ACTOR-SLOW",
-                    "actor=\"%s\" message=\"%s\" ms=%llu thread=%ld",
-                    title_of(node, slow.pid, slow.label, name), slow.message,
-                    (unsigned long long)ms, slow.thread);
-        }
-    }
-}
-
 /* ---- health ------------------------------------------------------------- */
 
 void hti_rt_health(ht_node *node, uint32_t *ret_busy_ms, uint64_t *ret_queued)
@@ -514,42 +407,4 @@ void hti_rt_health(ht_node *node, uint32_t *ret_busy_ms, uint64_t *ret_queued)
     pthread_mutex_unlock(&node->handoff_lock);
     longest_ns /= 1000000;
     *ret_busy_ms = longest_ns < UINT32_MAX ? (uint32_t)longest_ns : UINT32_MAX;
-}
-
-/* ---- metrics ------------------------------------------------------------ */
-
-static const ht_metric table[] = {
-    {"hardtack_handler_seconds",
-     "How long a callback has run, of those that take more than a second.",
-     HT_SECONDS, 0, NULL},
-};
-
-static void read_slow(ht_metric_rows *rows, void *arg)
-{
-    ht_node *node = arg;
-    uint64_t now_ns = hti_now(node);
-
-    for (unsigned i = 0; i < node->sched_threads_count; i++) {
-        struct hti_sched_thread *w = &node->sched_threads[i];
-        char name[HTI_NAME_BYTES_MAX + 1];
-        struct hti_slow slow;
-        uint64_t us;
-
-        pthread_mutex_lock(&node->handoff_lock);
-        slow = w->slow;
-        us = (now_ns - w->since_ns) / 1000;
-        pthread_mutex_unlock(&node->handoff_lock);
-        if (slow.ms != 0) {
-            ht_metrics_row(
-                rows, &us,
-                (const char *[]){"actor",
-                                 name_of(node, slow.pid, slow.label, name),
-                                 "message", slow.message, NULL});
-        }
-    }
-}
-
-ht_err hti_sched_threads_show_metrics(ht_node *node)
-{
-    return ht_metrics_add(node, table, 1, read_slow, node);
 }

@@ -11,8 +11,8 @@
 #ifndef HTI_ACTOR_SCHED_HANDOFF_H
 #define HTI_ACTOR_SCHED_HANDOFF_H
 
-#include "actor/sched/sched.h"
 #include "actor/state/state.h"
+#include "actor/state/thread.h"
 
 /* hti_sched_thread.word */
 #define HTI_HANDOFF_ALLOWED 1u /* the scheduler may be taken */
@@ -56,6 +56,12 @@ struct hti_sched_thread {
     struct hti_slow slow;
     uint64_t untold_ms; /* the duration that is still to be logged, or 0 */
 };
+
+/* Returns the label that the actor's layer has set, or "". */
+static inline const char *hti_layer_label_of(const ht_actor *a)
+{
+    return a->layer != NULL && a->label != NULL ? a->label : "";
+}
 
 /* What one of the threads that run schedulers is doing. */
 struct hti_callback {
@@ -171,7 +177,6 @@ void hti_sched_stand_aside(struct hti_sched *sched);
 
 ht_err hti_sched_threads_new(ht_node *node);
 void hti_sched_threads_free(ht_node *node);
-ht_err hti_sched_threads_show_metrics(ht_node *node);
 /* Registers this thread as the scheduler's thread. */
 void hti_sched_thread_enter(struct hti_sched *sched);
 void hti_sched_thread_leave(ht_node *node, struct hti_sched_thread *thread);

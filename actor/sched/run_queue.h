@@ -174,4 +174,8 @@ static inline void hti_schedule_inline(ht_actor *a)
     }
 }
 
+/* Queues the parked actors again, when the settled actor that had lost s has
+ * finished its turn. */
+void hti_queue_unpark(struct hti_sched *s);
+
 #endif /* HTI_ACTOR_SCHED_RUN_QUEUE_H */

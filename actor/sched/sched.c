@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sched.c - implements the schedulers, which run a node's actors on a few
- * threads.  It covers their run queues, their rounds of turns, and waking them.
+ * threads.  It covers their run queues, and waking them.  run/round.c runs
+ * their rounds.
  *
  * When a scheduler's thread sends a message, the receiving actor is queued on
  * that scheduler, because it is awake already.  Each actor also has a home
@@ -13,22 +14,17 @@
  * slow callback (slice.h).  Actors that a connection has made runnable get that
  * help only once their callbacks turn out to be slow, because quick ones are
  * better off on the connection's core. */
+#include "actor/sched/sched.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/call/call.h"
-#include "actor/event/timer.h"
-#include "actor/run/poll.h"
-#include "actor/sched/fiber.h"
 #include "actor/sched/run_queue.h"
-#include "actor/sched/slice.h"
-#include "actor/sched/steal.h"
+#include "actor/sched/sched_deadline.h"
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define TAKE_SCAN  64 /* how far hti_queue_take() searches a run queue */
-
-_Thread_local struct hti_thread hti_thread;
 
 /* ---- this thread -------------------------------------------------------- */
 
@@ -52,11 +48,6 @@ struct hti_sched *hti_here(const ht_node *node)
     int sched = hti_sched_current(node);
 
     return sched < 0 ? NULL : &node->scheds[sched];
-}
-
-ht_actor *ht_current(void)
-{
-    return hti_thread.actor;
 }
 
 void hti_sched_enter(ht_node *node, unsigned sched)
@@ -182,9 +173,7 @@ HTI_RARE void hti_wake(ht_node *node, unsigned sched)
     node->host->wake(node->host_arg, sched);
 }
 
-/* Queues the parked actors again, when the settled actor that had lost s has
- * finished its turn. */
-static void unpark(struct hti_sched *s)
+void hti_queue_unpark(struct hti_sched *s)
 {
     ht_actor *a;
 
@@ -257,25 +246,7 @@ HTI_FLAT void hti_schedule_again(ht_actor *a)
     hti_schedule_inline(a);
 }
 
-/* ---- turns -------------------------------------------------------------- */
-
-void hti_sched_take_back(struct hti_sched *s)
-{
-    struct hti_mpsc_node *n;
-
-    while ((n = hti_mpsc_pop(&s->back)) != NULL) {
-        struct hti_sched_deadline *deadline =
-            HTI_CONTAINER(n, struct hti_sched_deadline, back);
-
-        if (deadline->is_timer) {
-            hti_timer_back(s,
-                           HTI_CONTAINER(deadline, struct hti_timer, deadline));
-        } else {
-            hti_flight_back(
-                s, HTI_CONTAINER(deadline, struct hti_flight, deadline));
-        }
-    }
-}
+/* ---- deadlines and turns ------------------------------------------------ */
 
 HTI_RARE void hti_sched_arm_incoming(struct hti_sched *s,
                                      struct hti_sched_deadline *deadline,
@@ -308,141 +279,6 @@ HTI_RARE void hti_sched_move_incoming(struct hti_sched *s)
         hti_heap_remove(&incoming, first);
         hti_heap_add(&s->deadlines, first, at_ns);
     }
-}
-
-/* Returns the time afterwards. */
-static uint64_t fire_deadlines(struct hti_sched *s)
-{
-    struct hti_sched_deadline *deadline;
-    bool has_fired = false;
-
-    hti_sched_admit_incoming(s);
-    while ((deadline = hti_sched_pop_due(s, s->now_ns)) != NULL) {
-        if (deadline->is_timer) {
-            hti_timer_fire(HTI_CONTAINER(deadline, struct hti_timer, deadline));
-        } else {
-            hti_flight_timeout(
-                HTI_CONTAINER(deadline, struct hti_flight, deadline));
-        }
-        has_fired = true;
-    }
-    return has_fired ? hti_now(s->node) : s->now_ns;
-}
-
-static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
-{
-    unsigned handled;
-
-    hti_round_begin(s, now_ns);
-    handled = s->poll.phase == HTI_POLL_NONE ? hti_run_actors(s, budget)
-                                             : hti_poll_run(s, budget);
-    if (hti_thread.last_items != 0) {
-        hti_thread.end_turn = false;
-        handled += hti_run_actors(s, hti_thread.last_items);
-        hti_thread.last_items = 0;
-    }
-    if (hti_thread.lost != NULL) {
-        atomic_fetch_add(&s->node->handled_apart, handled);
-        return;
-    }
-    atomic_store_explicit(
-        &s->handled,
-        atomic_load_explicit(&s->handled, memory_order_relaxed) + handled,
-        memory_order_relaxed);
-}
-
-static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
-{
-    uint64_t turns =
-        atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
-    uint64_t now_ns;
-    unsigned passing;
-    bool more;
-
-    if (atomic_load_explicit(&s->borrowers, memory_order_relaxed) != 0) {
-        hti_sched_stand_aside(s);
-    }
-    hti_steal_end_idle(s);
-    atomic_store_explicit(&s->now_ns, hti_now(s->node), memory_order_relaxed);
-    hti_sched_take_back(s);
-    now_ns = fire_deadlines(s);
-    s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
-    if (budget > 0) {
-        budget += s->extra_budget;
-        s->extra_budget = 0;
-        run_actors(s, budget, now_ns);
-    }
-    if (hti_thread.lost != NULL) {
-        if (hti_thread.apart) {
-            unpark(s);
-        }
-        return (struct hti_round_result){.more = true, .lost = true};
-    }
-    turns = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) - turns;
-    more = atomic_load(&s->queued) != 0;
-    s->lets_pass = more && (turns > passing || turns == 0);
-    if (more && budget > 0) {
-        hti_steal_to_even_out(s);
-    }
-    return (struct hti_round_result){
-        .began_ns = s->now_ns,
-        .more = more,
-        .ran = turns != 0,
-        .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
-    };
-}
-
-struct hti_round_result hti_sched_turn_alone(struct hti_sched *s,
-                                             unsigned budget)
-{
-    struct hti_thread outer = hti_thread;
-    struct hti_round_result done;
-
-    hti_thread = (struct hti_thread){
-        .node = s->node, .sched = s, .in_turn = true, .actor = outer.actor};
-    if (s->node->single_threaded) {
-        atomic_store_explicit(&s->node->owner, (uintptr_t)&hti_thread,
-                              memory_order_relaxed);
-    }
-    done = run_round(s, budget);
-    hti_thread = outer;
-    return done;
-}
-
-struct hti_round_result
-hti_sched_round(ht_node *node, unsigned sched, unsigned budget)
-{
-    struct hti_sched *s = &node->scheds[sched];
-    struct hti_sched_thread *thread = s->thread;
-    struct hti_round_result done;
-
-    assert(sched < node->scheds_count);
-    if (thread == NULL) {
-        return hti_sched_turn_alone(s, budget);
-    }
-    hti_thread.in_turn = true;
-    hti_thread.sched_thread = thread;
-    done = run_round(s, budget);
-    if (done.lost) {
-        hti_sched_thread_leave(node, thread);
-        hti_thread = (struct hti_thread){0};
-        return done;
-    }
-    hti_thread.in_turn = false;
-    hti_thread.end_turn = false;
-    hti_thread.sched_thread = NULL;
-    return done;
-}
-
-struct hti_round_result hti_sched_peek(ht_node *node, unsigned sched)
-{
-    struct hti_sched *s = &node->scheds[sched];
-
-    return (struct hti_round_result){
-        .more = atomic_load(&s->queued) != 0 || !hti_mpsc_is_empty(&s->back) ||
-                atomic_load(&s->hincomings),
-        .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
-    };
 }
 
 void hti_sched_end_turn(void)
@@ -482,25 +318,4 @@ ht_err hti_scheds_new(ht_node *node)
         s->now_ns = hti_now(node);
     }
     return hti_sched_threads_new(node);
-}
-
-void hti_scheds_free(ht_node *node)
-{
-    hti_fibers_free(node);
-    hti_sched_threads_free(node);
-    if (node->scheds == NULL) {
-        return;
-    }
-    for (unsigned i = 0; i < node->scheds_count; i++) {
-        struct hti_sched *s = &node->scheds[i];
-        struct hti_sched_deadline *deadline;
-
-        hti_sched_take_back(s);
-        while ((deadline = hti_sched_pop_due(s, UINT64_MAX)) != NULL) {
-            assert(!deadline->is_timer);
-        }
-        free(s->poll.goals);
-    }
-    free(node->scheds);
-    node->scheds = NULL;
 }

@@ -11,7 +11,7 @@
 #ifndef HTI_ACTOR_SCHED_SLICE_H
 #define HTI_ACTOR_SCHED_SLICE_H
 
-#include "actor/sched/sched.h"
+#include "actor/state/thread.h"
 
 /* After this time, a scheduler returns to its timers and to the host's loop. */
 #define HTI_ROUND_NS UINT64_C(500000)

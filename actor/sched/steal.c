@@ -15,6 +15,7 @@
 #include "actor/sched/steal.h"
 
 #include "actor/sched/run_queue.h"
+#include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 
 #define STEAL_MAX 32 /* The other scheduler waits for its lock meanwhile. */

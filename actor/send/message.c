@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message.c - builds, reads and frees the messages that actors send each other.
+/* message.c - builds and opens the messages that actors send each other.
  * A small message keeps its header, its method name and its arguments in one
  * allocation.  The code calls the method name "variant". */
+#include "actor/send/message.h"
+
 #include <string.h>
 
 #include "actor/call/cancel.h"
 #include "actor/call/shed.h"
+#include "actor/event/drops.h"
+#include "actor/event/enter.h"
+#include "actor/registry/find.h"
 #include "actor/send/put.h"
+#include "actor/send/send.h"
 #include "actor/trace/trace.h"
 #include "base/data/mem_cache.h"
-#include "base/report/invalid.h"
 #include "base/text/term_mark.h"
 #include "base/text/user_mark.h"
 #include "base/text/utf8.h"
@@ -382,58 +387,7 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
     return HT_OK;
 }
 
-void ht_msg_free(ht_msg *msg)
-{
-    if (msg != NULL) {
-        if (msg->owner != NULL) {
-            hti_buf_unref(msg->owner);
-        }
-        hti_free(msg);
-    }
-}
-
-const char *ht_msg_variant(const ht_msg *msg)
-{
-    return msg->variant;
-}
-
-ht_bytes ht_msg_args(const ht_msg *msg)
-{
-    return msg->args;
-}
-
-ht_bytes ht_msg_metadata(const ht_msg *msg)
-{
-    return hti_without_user(msg->metadata);
-}
-
-ht_ref ht_msg_from(const ht_msg *msg)
-{
-    return msg->from.pid != 0 ? msg->from : (ht_ref){0};
-}
-
 /* ---- handling ----------------------------------------------------------- */
-
-void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
-{
-    if (msg->call != NULL && !msg->item.opened) {
-        hti_origin_answer(node, &msg->call->origin, err,
-                          err == HT_ENOPROC ? "actor ended" : "",
-                          (ht_bytes){0});
-    }
-    if (msg->via != 0 && node->remote != NULL) {
-        node->remote->count(
-            node->remote_arg, msg->via,
-            err == HT_EOVERLOAD ? HTI_CAST_DROPPED : HTI_CAST_ENDED, 1);
-    }
-    ht_msg_free(msg);
-}
-
-void hti_msg_drop(ht_actor *a, ht_msg *msg)
-{
-    hti_count_dropped(a);
-    hti_msg_bounce(a->node, msg, HT_EOVERLOAD);
-}
 
 /* The sender of a cast gets no error, so only the log can tell of it. */
 static HTI_RARE void log_unknown_method(ht_actor *a, const ht_msg *msg)
@@ -467,11 +421,6 @@ ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
                 (unsigned long long)a->self_pid, msg->variant, ht_errname(err));
     }
     return HT_OK;
-}
-
-ht_err hti_expired(const struct hti_origin *origin)
-{
-    return origin->node == 0 ? HT_ETIMEDOUT : HT_EEXPIRED;
 }
 
 /* Returns the error for a call that has waited too long, or HT_OK. */

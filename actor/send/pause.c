@@ -6,7 +6,11 @@
 #include "actor/call/cancel.h"
 #include "actor/event/relation.h"
 #include "actor/event/timer.h"
-#include "actor/registry/directory.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/registry/find.h"
+#include "actor/send/message.h"
+#include "actor/send/put.h"
+#include "actor/send/send.h"
 
 /* ---- jams --------------------------------------------------------------- */
 
@@ -227,4 +231,23 @@ hti_cast_or_pause(ht_actor *self, struct hti_view *view, uint32_t timeout_ms)
         start(self, full, timeout_ms);
     }
     return err;
+}
+
+/* The news of a cancel is a letter too.  An item for an earlier actor of this
+ * slot is taken so that it is bounced.  An actor that was spawned as a kind
+ * must not outlive its spawner or its supervisor because it holds. */
+static bool passes_hold(const ht_actor *a, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_SIGNAL && a->birth != NULL &&
+        hti_relation_is_fatal(a,
+                              HTI_CONTAINER(item, struct hti_relation, item))) {
+        return true;
+    }
+    return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY ||
+           item->pid != a->self_pid;
+}
+
+HTI_RARE struct hti_item *hti_inbox_take_unheld(ht_actor *a)
+{
+    return hti_inbox_look_ahead(a, passes_hold);
 }

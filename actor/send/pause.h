@@ -12,7 +12,7 @@
 #ifndef HTI_ACTOR_SEND_PAUSE_H
 #define HTI_ACTOR_SEND_PAUSE_H
 
-#include "actor/mailbox/inbox.h"
+#include "actor/mailbox/item.h"
 
 /* Sends a cast even if the target or its link is full, and then sets *ret_full
  * to the target.  Fails as ht_cast(), but with HT_EBUSY only if they are far
@@ -27,5 +27,8 @@ bool hti_pause_is_ended_by(const ht_actor *actor, struct hti_item *item);
 void hti_pause_end(ht_actor *actor, struct hti_item *item);
 /* Replaces hti_inbox_take() during a pause, which it may end. */
 struct hti_item *hti_pause_take(ht_actor *actor);
+
+/* Replaces hti_inbox_take() while the actor holds its messages. */
+struct hti_item *hti_inbox_take_unheld(ht_actor *actor);
 
 #endif /* HTI_ACTOR_SEND_PAUSE_H */

@@ -1,78 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* put.c - puts items, such as messages, replies and timer events, into an
- * actor's mailbox.
- *
- * Casts (one-way messages), calls and functions queued with ht_run_in() count
- * against the mailbox's limits, and are refused when it is full.  Other items,
- * such as replies and timer events, are never refused, because their memory was
- * allocated earlier.
- *
- * Between a sender's lookup of the actor and its push, the actor may end, and a
- * new actor may take over its table entry and mailbox.  That does no harm: each
- * item carries the id (pid) of the actor that it is meant for, and an item with
- * an old pid is rejected when it is taken out. */
+/* put.c - puts casts, calls and the functions of ht_run_in() into an actor's
+ * mailbox.  They count against its limits, so a full mailbox refuses them, or
+ * drops a message.  All other items go through mailbox/post.c. */
 #include "actor/send/put.h"
+
+#include <sched.h>
+
 #include "actor/call/call.h"
-#include "actor/event/fd_watch.h"
-#include "actor/event/relation.h"
-#include "actor/event/timer.h"
+#include "actor/event/drops.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/registry/find.h"
 #include "actor/registry/notes.h"
 #include "base/data/bytes.h"
 
-_Thread_local bool hti_sender_waits;
-
 /* ---- items -------------------------------------------------------------- */
-
-HTI_RARE void hti_item_bounce(ht_node *node, struct hti_item *item)
-{
-    switch (item->kind) {
-    case HTI_ITEM_MESSAGE:
-        hti_msg_bounce(node, HTI_CONTAINER(item, struct ht_msg, item),
-                       HT_ENOPROC);
-        break;
-    case HTI_ITEM_REPLY:
-        hti_flight_release(HTI_CONTAINER(item, struct hti_flight, item));
-        break;
-    case HTI_ITEM_SIGNAL:
-        hti_relation_bounce(node,
-                            HTI_CONTAINER(item, struct hti_relation, item));
-        break;
-    case HTI_ITEM_TIMER:
-        hti_timer_bounce(HTI_CONTAINER(item, struct hti_timer, item));
-        break;
-    case HTI_ITEM_WATCH:
-        hti_watch_bounce((struct hti_watch *)(void *)item);
-        break;
-    case HTI_ITEM_EVENT:
-        HTI_CONTAINER(item, struct hti_event_item, item)->release(item);
-        break;
-    case HTI_ITEM_DONE:
-    case HTI_ITEM_RUN:
-        hti_function_drop(HTI_CONTAINER(item, struct hti_function, item));
-        break;
-    case HTI_ITEM_LETTER:
-        hti_letter_of(item)->drop(hti_letter_of(item) + 1);
-        break;
-    }
-}
-
-ht_err hti_post(ht_node *node, uint64_t pid, struct hti_item *item)
-{
-    ht_actor *a = hti_actor_find(node, pid);
-
-    if (a == NULL) {
-        return HT_ENOPROC;
-    }
-    hti_push(a, pid, item);
-    return HT_OK;
-}
-
-HTI_FLAT void
-hti_post_to_slot(ht_node *node, uint64_t pid, struct hti_item *item)
-{
-    hti_push(hti_slot_of(node, pid), pid, item);
-}
 
 /* The runner may have seen the load with this charge, and wait for it to fall:
  * have it look again. */
@@ -105,6 +46,62 @@ HTI_RARE ht_err hti_mailbox_resend(ht_node *node,
     return hti_mailbox_send(node, hti_successor_of(node, pid, name), msg);
 }
 
+void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
+{
+    if (msg->call != NULL && !msg->item.opened) {
+        hti_origin_answer(node, &msg->call->origin, err,
+                          err == HT_ENOPROC ? "actor ended" : "",
+                          (ht_bytes){0});
+    }
+    if (msg->via != 0 && node->remote != NULL) {
+        node->remote->count(
+            node->remote_arg, msg->via,
+            err == HT_EOVERLOAD ? HTI_CAST_DROPPED : HTI_CAST_ENDED, 1);
+    }
+    ht_msg_free(msg);
+}
+
+void hti_msg_drop(ht_actor *a, ht_msg *msg)
+{
+    hti_count_dropped(a);
+    hti_msg_bounce(a->node, msg, HT_EOVERLOAD);
+}
+
+/* Each sender frees at most what it needs, so that others cannot keep it here.
+ */
+static void make_room(ht_actor *a, uint64_t pid, uint64_t bytes)
+{
+    uint64_t freed = 0;
+
+    while (freed == 0 || HTI_LOAD_BYTES(freed) < bytes) {
+        bool later = false;
+        ht_msg *msg = hti_inbox_evict(a, pid, bytes, &later);
+
+        if (msg != NULL) {
+            freed += hti_item_load(&msg->item);
+            hti_msg_drop(a, msg);
+        } else if (later) {
+            sched_yield();
+        } else {
+            return;
+        }
+    }
+}
+
+/* Decides about a message that was charged to a full mailbox, and returns the
+ * actor's policy.  If that is HT_DROP_OLDEST, room has been made. */
+static ht_mailbox_full apply_policy(ht_actor *a, uint64_t pid, uint64_t bytes)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    ht_mailbox_full choice =
+        in != NULL ? atomic_load(&in->when_full) : HT_REFUSE;
+
+    if (choice == HT_DROP_OLDEST) {
+        make_room(a, pid, bytes);
+    }
+    return choice;
+}
+
 HTI_RARE ht_err hti_overflow(ht_actor *a,
                              uint64_t pid,
                              struct hti_item *item,
@@ -112,7 +109,7 @@ HTI_RARE ht_err hti_overflow(ht_actor *a,
                              bool *full)
 {
     ht_mailbox_full choice = item->kind == HTI_ITEM_MESSAGE
-                                 ? hti_inbox_overflow(a, pid, bytes)
+                                 ? apply_policy(a, pid, bytes)
                                  : HT_REFUSE;
 
     if (choice == HT_DROP_OLDEST) {
@@ -154,14 +151,6 @@ HTI_FLAT ht_err hti_mailbox_take(ht_actor *a,
 }
 
 /* ---- functions ---------------------------------------------------------- */
-
-void hti_function_drop(struct hti_function *f)
-{
-    if (f->drop != NULL) {
-        f->drop(f->arg);
-    }
-    hti_free(f);
-}
 
 ht_err ht_run_in(ht_node *node,
                  ht_ref ref,

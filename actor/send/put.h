@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* put.h - the fast path that puts an item into a mailbox.  Every message passes
- * through it, so it is inline.
+/* put.h - puts an item into a mailbox within its limits.  Every message passes
+ * through hti_put(), so that is inline.
  *
  * The load of a mailbox counts its messages and bytes.  A sender first adds its
  * item to the load, which is called charging, and then checks the limits. */
@@ -9,7 +9,25 @@
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/sched/affinity.h"
-#include "actor/sched/run_queue.h"
+
+/* Counts and bounces a message for which the actor has no room. */
+void hti_msg_drop(ht_actor *actor, ht_msg *msg);
+/* Answers a call with err, and frees msg. */
+void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err);
+/* Queues msg for the actor, and takes ownership of it on success.  Fails with
+ * HT_EBUSY if the mailbox is full, and with HT_ENOPROC. */
+ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg);
+/* Works like hti_mailbox_send() after that has failed with HT_ENOPROC, and
+ * sends to hti_successor_of() the actor. */
+ht_err
+hti_mailbox_resend(ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg);
+/* Works like hti_mailbox_send() for an actor that was just looked up.  If the
+ * actor has ended since, msg is bounced later, and the result is HT_OK. */
+ht_err hti_mailbox_put(ht_actor *actor, uint64_t pid, ht_msg *msg);
+/* Works like hti_mailbox_put(), but a full mailbox accepts msg too, and
+ * *ret_full is then set. */
+ht_err
+hti_mailbox_take(ht_actor *actor, uint64_t pid, ht_msg *msg, bool *ret_full);
 
 /* Subtracts the charge of an item that was not queued after all. */
 void hti_uncharge(ht_actor *actor, uint64_t charge);
@@ -22,15 +40,6 @@ ht_err hti_overflow(ht_actor *actor,
                     struct hti_item *item,
                     uint64_t bytes,
                     bool *full);
-
-static inline void hti_push(ht_actor *a, uint64_t pid, struct hti_item *item)
-{
-    item->pid = pid;
-    hti_mpsc_push(&a->mailbox, &item->node);
-    if (hti_actor_alert(a)) {
-        hti_schedule_inline(a);
-    }
-}
 
 /* Queues an item that counts as one message of that many bytes.  If full is
  * NULL, a full mailbox refuses the item.  Otherwise it accepts the item, and

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends casts, which are messages to an actor that expect no reply.
  * It also finds the receiving actor if a message is addressed by name. */
+#include "actor/send/send.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/mailbox/mailbox.h"
-#include "actor/registry/directory.h"
+#include "actor/event/enter.h"
+#include "actor/registry/find.h"
+#include "actor/registry/groups.h"
 #include "actor/registry/notes.h"
+#include "actor/send/put.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
-#include "base/report/invalid.h"
 
 static ht_err cast_remote(ht_node *node, struct hti_view *view)
 {
@@ -226,4 +229,78 @@ ht_err ht_cast_name(ht_node *node,
         hti_view_of_name(node, node_name, name, variant, args, args_len, &view);
 
     return err == HT_OK ? hti_cast_view(node, &view) : err;
+}
+
+ht_err ht_cast_untraced(ht_node *node,
+                        ht_ref to,
+                        const char *variant,
+                        const void *args,
+                        size_t args_len)
+{
+    uint8_t hops = hti_thread.trace.hops;
+    ht_err err;
+
+    hti_trace_clear();
+    err = ht_cast(node, to, variant, args, args_len);
+    hti_thread.trace.hops = hops;
+    return err;
+}
+
+/* Copies the members so that those of one node follow each other. */
+static void copy_by_node(const struct hti_dir_group *group, ht_ref *refs)
+{
+    const struct hti_dir_share *share = LIST_FIRST(&group->shares);
+    const struct hti_dir_member *m;
+
+    memcpy(refs, group->refs, group->count * sizeof *refs);
+    if (share == NULL || LIST_NEXT(share, of_group) == NULL) {
+        return;
+    }
+    refs += group->ends[HTI_RANK_HERE];
+    LIST_FOREACH (share, &group->shares, of_group) {
+        TAILQ_FOREACH (m, &share->members, of_share) {
+            *refs++ = m->key.ref;
+        }
+    }
+}
+
+size_t hti_group_cast(ht_node *node,
+                      const char *scope,
+                      const char *group,
+                      struct hti_view *view)
+{
+    struct hti_directory *dir = node->directory;
+    const struct hti_dir_group *found;
+    struct hti_dir_key key;
+    size_t count = 0;
+    ht_ref *refs;
+
+    if (hti_dir_key_make(&key, scope, group) != HT_OK || hti_is_dead(node)) {
+        return 0;
+    }
+    pthread_mutex_lock(&dir->lock);
+    found = hti_dir_group_find(dir, &key);
+    refs = found != NULL ? hti_alloc(found->count * sizeof *refs) : NULL;
+    if (refs != NULL) {
+        count = found->count;
+        copy_by_node(found, refs);
+    }
+    pthread_mutex_unlock(&dir->lock);
+    count = hti_cast_many(node, view, refs, count);
+    hti_free(refs);
+    return count;
+}
+
+size_t ht_group_cast(ht_node *node,
+                     const char *scope,
+                     const char *group,
+                     const char *variant,
+                     const void *args,
+                     size_t args_len)
+{
+    struct hti_view view;
+
+    return hti_view_of((ht_ref){0}, variant, args, args_len, &view) == HT_OK
+               ? hti_group_cast(node, scope, group, &view)
+               : 0;
 }

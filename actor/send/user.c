@@ -5,8 +5,8 @@
 #include <hardtack/layer.h>
 #include <stdlib.h>
 
-#include "actor/mailbox/mailbox.h"
-#include "actor/sched/sched.h"
+#include "actor/mailbox/item.h"
+#include "actor/state/thread.h"
 #include "base/text/user_mark.h"
 
 static void free_user(void)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* birth.h - what the runtime keeps about an actor that was spawned as a kind
- * (hardtack/kind.h), and how such an actor is held after its init.
+ * (hardtack/kind.h).
  *
  * Thread: the actor's runner.  Lifetime: until the actor has ended. */
 #ifndef HTI_ACTOR_STATE_BIRTH_H
@@ -27,17 +27,5 @@ struct hti_kind_birth {
     /* Frees the record.  It runs before anybody is told of the actor's end. */
     void (*end)(struct hti_kind_birth *birth);
 };
-
-/* Spawns an actor from a callback, and runs its init at once.  The caller stays
- * the runner of the new actor, which therefore gets no turn and cannot end
- * until the caller passes it to hti_actor_let_go().  spec has passed
- * hti_spec_check(), has no link, and names the caller's scheduler if any. Takes
- * ownership of birth even after an error, and fails as ht_spawn(). */
-ht_err hti_spawn_held(ht_node *node,
-                      const ht_actor_spec *spec,
-                      struct hti_kind_birth *birth,
-                      ht_actor **ret_actor);
-/* Returns HT_EINVAL, and logs why, if ht_spawn() would refuse the spec. */
-ht_err hti_spec_check(ht_node *node, const ht_actor_spec *spec);
 
 #endif /* HTI_ACTOR_STATE_BIRTH_H */

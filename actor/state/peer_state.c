@@ -8,8 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/event/relation.h"
-
 static HTI_RARE void add_chunk(_Atomic(struct hti_peer_state *) *place)
 {
     size_t size = HTI_PEER_STATE_CHUNK * sizeof(struct hti_peer_state);
@@ -38,13 +36,4 @@ void hti_peer_states_free(ht_node *node)
     for (uint64_t i = 0; i < HTI_HANDLES_MAX; i += HTI_PEER_STATE_CHUNK) {
         free(*hti_peer_state_chunk(node, i));
     }
-}
-
-void hti_rt_writable(ht_node *node, ht_ref ref)
-{
-    static const ht_exit why = {HT_EXIT_NORMAL, ""};
-    struct hti_relation_batch batch = hti_relations_lock(node, &why);
-
-    hti_relations_sever_waits(&batch, ref);
-    hti_relations_unlock(&batch);
 }

@@ -13,14 +13,13 @@
  * which its actor has ended, and is reused first, while it is in the cache.  A
  * thread whose list is empty takes slots from the other lists before it lets
  * the table grow. */
+#include "actor/state/slot.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/registry/directory.h"
-#include "actor/run/wait.h"
-#include "actor/sched/sched.h"
-#include "actor/state/slot.h"
+#include "actor/state/thread.h"
 
 #define BUSY_MAX   64 /* how many busy slots a search of a free list passes */
 #define REFILL_MAX 64 /* how many slots it takes from another list at once */
@@ -199,13 +198,6 @@ uint64_t hti_actors_count(const ht_node *node)
     return count;
 }
 
-bool hti_slot_is_idle(const ht_actor *a)
-{
-    return HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
-           atomic_load(&a->answers_open) == 0 &&
-           atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
-}
-
 void hti_slots_each_active(ht_node *node,
                            void (*fn)(const ht_actor *actor, void *arg),
                            void *arg)
@@ -292,23 +284,6 @@ static void stand_ins_free(struct hti_stand_ins *table)
         free(table->chunks[i]);
     }
     free(table);
-}
-
-HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
-{
-    const struct hti_parent_ops *ops = hti_parent_ops_of(node);
-    uint64_t next;
-
-    if (ops == NULL) {
-        return 0;
-    }
-    if (name.data != NULL) {
-        hti_directory_await(node->directory);
-    }
-    next = name.data != NULL
-               ? hti_directory_find(node->directory, name.data, name.len)
-               : ops->successor(node->parent_arg, pid);
-    return next != pid ? next : 0;
 }
 
 /* ---- keeping an actor from ending --------------------------------------- */

@@ -83,12 +83,6 @@ bool hti_actor_has_terminated(const ht_node *node, uint64_t pid);
  * Either may be ending. */
 uint64_t hti_actor_owner(const ht_node *node, uint64_t pid);
 
-/* Returns who gets a message that was refused with HT_ENOPROC by the actor pid,
- * because an upgrade or a restart has just replaced that actor.  name is the
- * name that the message was sent to, if any.  Returns 0 if there is nobody.  It
- * may take the directory lock. */
-uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name);
-
 /* Marks the slot's chunk as active.  Call it whenever a slot leaves the state
  * IDLE, because the mailbox gauges read only active chunks. */
 static inline void hti_slot_activate(const ht_actor *a)
@@ -99,10 +93,6 @@ static inline void hti_slot_activate(const ht_actor *a)
         atomic_store(active, true);
     }
 }
-
-/* Returns whether the slot's actor has no message and no open call, and neither
- * runs nor waits for an answer.  A drain waits for that. */
-bool hti_slot_is_idle(const ht_actor *actor);
 
 /* Takes a free slot, and makes the caller its runner.  Returns NULL if memory
  * is short or the table is full. */

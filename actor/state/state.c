@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* state.c - has small functions that read or set fields of the node: its clock,
- * name, log and metrics.  Nearly every module of the actor runtime calls them,
- * so they are in the module on which all the others depend. */
+/* state.c - has small functions that read or set fields of the node, such as
+ * its clock, name, log and metrics, or read those of an actor.  Nearly every
+ * module of the actor runtime calls them, so they are in the module on which
+ * all the others depend. */
 #include "actor/state/state.h"
+
+#include "actor/state/thread.h"
 
 uint64_t hti_now(ht_node *node)
 {
@@ -101,4 +104,83 @@ ht_ref hti_kin_ref(const ht_node *node, uint64_t pid)
          pid >> 32 >= node->first_generation);
 
     return (ht_ref){is_here ? node->local_handle : HTI_KIN_HANDLE, pid};
+}
+
+/* ---- time and chance ----------------------------------------------------- */
+
+uint32_t hti_ms_until(ht_node *node, uint64_t deadline_ns)
+{
+    uint64_t now;
+
+    if (deadline_ns == UINT64_MAX) {
+        return HT_INFINITE;
+    }
+    now = hti_now(node);
+    return deadline_ns > now ? (uint32_t)((deadline_ns - now - 1) / 1000000 + 1)
+                             : 0;
+}
+
+uint64_t ht_wall_ms(ht_node *node)
+{
+    return node->host->wall_ms != NULL ? node->host->wall_ms(node->host_arg)
+                                       : ht_now_ms(node);
+}
+
+void ht_entities_set_clock(ht_node *node, uint64_t offset_ms)
+{
+    atomic_store(&node->entities_offset_ms, offset_ms);
+}
+
+uint64_t ht_entities_clock(ht_node *node)
+{
+    return atomic_load(&node->entities_offset_ms);
+}
+
+uint64_t ht_random(ht_node *node)
+{
+    uint64_t bits;
+
+    hti_rt_random(node, &bits, sizeof(bits));
+    return bits;
+}
+
+const void *ht_simulated_disks(const ht_node *node)
+{
+    return node->host->disks;
+}
+
+/* ---- this thread, and its actor ------------------------------------------ */
+
+_Thread_local struct hti_thread hti_thread;
+
+ht_actor *ht_current(void)
+{
+    return hti_thread.actor;
+}
+
+_Thread_local bool hti_sender_waits;
+
+ht_ref ht_self(const ht_actor *self)
+{
+    return (ht_ref){.node = self->node->local_handle, .pid = self->self_pid};
+}
+
+ht_node *ht_actor_node(const ht_actor *self)
+{
+    return self->node;
+}
+
+void *ht_state(const ht_actor *self)
+{
+    return self->state;
+}
+
+const ht_behavior *hti_actor_behavior(const ht_actor *self)
+{
+    return self->behavior;
+}
+
+const ht_msg **hti_actor_served(ht_actor *self)
+{
+    return &self->served;
 }

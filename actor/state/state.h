@@ -38,7 +38,6 @@
 
 #include "actor/runtime.h"
 #include "actor/state/kin.h"
-#include "actor/trace/spans.h"
 #include "base/data/deadline_heap.h"
 #include "base/data/mpsc.h"
 #include "base/os/spin.h"
@@ -425,6 +424,33 @@ _Static_assert((offsetof(struct ht_actor, mailbox) +
 
 #define HTI_PEER_STATE_CHUNK 256
 
+STAILQ_HEAD(hti_span_list, ht_span);
+
+struct hti_trace_config {
+    /* One in this many new traces is sampled.  With 0, no span is queued. */
+    uint32_t one_in;
+    uint32_t slow_ms; /* calls that take longer are logged; 0: none */
+    /* ht_ref_format(), for the log line about a slow call. */
+    const char *(*format_ref)(ht_node *node, ht_ref ref, char *buf, size_t len);
+    /* Of the traces that one_in selects, this many in 2^32 are not sampled.
+     * That allows any ratio, such as 0.75. */
+    uint32_t thinned;
+};
+
+/* The node's finished spans: see trace/spans.h. */
+struct hti_spans {
+    bool on; /* traces begin here */
+    struct hti_trace_config config;
+    _Atomic uint64_t ids; /* made so far */
+    _Atomic uint64_t queued_count, dropped, slow;
+
+    /* Guards the fields below.  No other lock is taken while it is held. */
+    pthread_mutex_t lock;
+    struct hti_span_list queued, kept;
+    size_t kept_count;
+    struct hti_log_limit log_limit;
+};
+
 struct ht_node {
     /* ---- set once ---- */
     char *name;
@@ -605,5 +631,9 @@ static inline uint64_t hti_deadline_after(uint64_t from_ns, uint32_t timeout_ms)
 }
 /* Works like hti_deadline_after(), from now. */
 uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms);
+
+/* Returns the milliseconds until a deadline, rounded up, so 0 means that it has
+ * passed.  Returns HT_INFINITE for UINT64_MAX. */
+uint32_t hti_ms_until(ht_node *node, uint64_t deadline_ns);
 
 #endif /* HTI_ACTOR_STATE_STATE_H */

@@ -3,7 +3,7 @@
  * actor while its caller waits. */
 #include <hardtack/wait.h>
 
-#include "actor/run/lifecycle.h"
+#include "actor/mailbox/control.h"
 #include "actor/run/wait.h"
 
 struct act {

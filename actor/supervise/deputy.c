@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/mailbox/control.h"
 #include "actor/registry/groups.h"
 #include "actor/run/lifecycle.h"
+#include "actor/send/send.h"
 #include "actor/state/birth.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/kind.h"

@@ -19,10 +19,13 @@
 
 #include "actor/call/call.h"
 #include "actor/event/relation.h"
+#include "actor/inspect/inspect.h"
+#include "actor/mailbox/control.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
 #include "actor/run/lifecycle.h"
+#include "actor/run/turn.h"
 #include "actor/state/birth.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/kind_wire.h"

@@ -11,8 +11,13 @@
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/event/enter.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/route.h"
+#include "actor/run/call.h"
+#include "actor/send/message.h"
+#include "actor/send/put.h"
+#include "actor/send/send.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/kind_wire.h"

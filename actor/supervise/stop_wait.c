@@ -6,9 +6,10 @@
  * report it while the caller waits.  The temporary actor then polls instead. */
 #include <string.h>
 
-#include "actor/call/call.h"
+#include "actor/run/wait.h"
 #include "actor/state/birth.h"
 #include "actor/state/slot.h"
+#include "actor/state/thread.h"
 
 #define POLL_MS 1
 

@@ -26,11 +26,11 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "actor/call/call.h"
 #include "actor/event/relation.h"
 #include "actor/event/timer.h"
 #include "actor/registry/directory.h"
 #include "actor/run/lifecycle.h"
+#include "actor/run/wait.h"
 #include "actor/supervise/deputy.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/reaper.h"

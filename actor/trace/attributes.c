@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "actor/state/state.h"
+#include "actor/trace/spans.h"
 #include "base/text/utf8.h"
 
 bool ht_span_is_exported(const ht_span *span)

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "actor/trace/state.h"
 #include "base/data/mem.h"
 #include "base/text/utf8.h"
 

@@ -6,6 +6,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "actor/trace/state.h"
 #include "actor/trace/trace.h"
 
 #define SLOW_LINES_MAX 10 /* in a second */

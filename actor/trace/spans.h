@@ -13,7 +13,7 @@
 #include <sys/queue.h>
 
 #include "actor/registry/directory.h"
-#include "actor/trace/state.h"
+#include "actor/state/state.h"
 #include "base/report/log.h"
 
 /* In ht_trace.flags: each node keeps the spans, also if its tracing is off. */
@@ -63,32 +63,6 @@ struct ht_span {
     /* Printable UTF-8; "": not known. */
     char actor[HTI_SPAN_TEXT_BYTES], method[HTI_SPAN_TEXT_BYTES];
     char to_node[HTI_NAME_BYTES_MAX + 1];
-};
-STAILQ_HEAD(hti_span_list, ht_span);
-
-struct hti_trace_config {
-    /* One in this many new traces is sampled.  With 0, no span is queued. */
-    uint32_t one_in;
-    uint32_t slow_ms; /* calls that take longer are logged; 0: none */
-    /* ht_ref_format(), for the log line about a slow call. */
-    const char *(*format_ref)(ht_node *node, ht_ref ref, char *buf, size_t len);
-    /* Of the traces that one_in selects, this many in 2^32 are not sampled.
-     * That allows any ratio, such as 0.75. */
-    uint32_t thinned;
-};
-
-/* Part of the node. */
-struct hti_spans {
-    bool on; /* traces begin here */
-    struct hti_trace_config config;
-    _Atomic uint64_t ids; /* made so far */
-    _Atomic uint64_t queued_count, dropped, slow;
-
-    /* Guards the fields below.  No other lock is taken while it is held. */
-    pthread_mutex_t lock;
-    struct hti_span_list queued, kept;
-    size_t kept_count;
-    struct hti_log_limit log_limit;
 };
 
 void hti_spans_init(struct hti_spans *spans);

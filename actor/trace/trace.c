@@ -3,7 +3,12 @@
  * context, and begins and ends spans. */
 #include "actor/trace/trace.h"
 
+#include <string.h>
+
 #include "actor/registry/directory.h"
+#include "actor/registry/find.h"
+#include "actor/state/slot.h"
+#include "actor/trace/state.h"
 #include "base/data/bytes.h"
 #include "base/data/table.h"
 #include "base/text/utf8.h"
@@ -30,21 +35,6 @@ void hti_trace_enter(const ht_trace *trace)
         hti_thread.trace = *trace;
         hti_thread.trace.hops--;
     }
-}
-
-ht_err ht_cast_untraced(ht_node *node,
-                        ht_ref to,
-                        const char *variant,
-                        const void *args,
-                        size_t args_len)
-{
-    uint8_t hops = hti_thread.trace.hops;
-    ht_err err;
-
-    hti_trace_clear();
-    err = ht_cast(node, to, variant, args, args_len);
-    hti_thread.trace.hops = hops;
-    return err;
 }
 
 /* ---- new traces --------------------------------------------------------- */

@@ -10,7 +10,9 @@
 #ifndef HTI_ACTOR_TRACE_TRACE_H
 #define HTI_ACTOR_TRACE_TRACE_H
 
-#include "actor/mailbox/mailbox.h"
+#include "actor/mailbox/item.h"
+#include "actor/state/thread.h"
+#include "actor/trace/spans.h"
 
 /* Returns this thread's current trace, or NULL. */
 static inline const ht_trace *hti_trace_current(void)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/registry/directory.h"
 #include "actor/state/kin.h"
 #include "base/os/error_message.h"
 #include "cluster/state/state.h"

@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/registry/directory.h"
 #include "actor/state/kin.h"
+#include "base/access/policy_internal.h"
 #include "cluster/state/rights.h"
 #include "cluster/state/state.h"
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/event/enter.h"
 #include "base/report/invalid.h"
 #include "base/text/utf8.h"
 #include "node/inspect/rows.h"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/ask/inspect.h"
 #include "actor/run/lifecycle.h"
 #include "actor/state/slot.h"
 #include "base/text/utf8.h"

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "actor/run/poll.h"
+#include "actor/run/wait.h"
 #include "actor/sched/slice.h"
 #include "base/os/clock.h"
 #include "node/loop/threads.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "actor/trace/spans.h"
+#include "actor/trace/state.h"
 #include "base/data/mem.h"
 #include "base/text/utf8.h"
 #include "node/server/server.h"

@@ -8,8 +8,9 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 
+#include "actor/inspect/inspect.h"
+#include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
-#include "actor/run/lifecycle.h"
 #include "actor/state/slot.h"
 #include "subprocess/inside/state.h"
 

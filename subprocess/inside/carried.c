@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "actor/run/lifecycle.h"
+#include "actor/mailbox/control.h"
 #include "actor/sched/handoff.h"
 #include "actor/send/pause.h"
 #include "base/text/utf8.h"

@@ -9,7 +9,7 @@
 
 #include "actor/event/fd_watch.h"
 #include "actor/event/timer.h"
-#include "actor/run/lifecycle.h"
+#include "actor/mailbox/control.h"
 #include "actor/supervise/kind.h"
 #include "base/text/utf8.h"
 #include "subprocess/inside/state.h"

@@ -11,7 +11,7 @@
 #include "actor/event/fd_watch.h"
 #include "actor/event/timer.h"
 #include "actor/registry/guests.h"
-#include "actor/run/lifecycle.h"
+#include "actor/run/deliver.h"
 #include "actor/state/birth.h"
 #include "actor/supervise/deputy.h"
 #include "actor/trace/trace.h"

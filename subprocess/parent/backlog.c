@@ -12,6 +12,10 @@
  * record however they are addressed, and other senders are not held up. */
 #include <stdlib.h>
 
+#include "actor/event/drops.h"
+#include "actor/registry/find.h"
+#include "actor/run/wait.h"
+#include "actor/send/put.h"
 #include "actor/state/slot.h"
 #include "subprocess/parent/state.h"
 

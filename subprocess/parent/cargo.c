@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "actor/run/lifecycle.h"
-#include "actor/state/slot.h"
+#include "actor/mailbox/control.h"
+#include "actor/registry/find.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
 #include "subprocess/parent/state.h"

@@ -5,6 +5,7 @@
  * among the process's other messages.  The answer goes to the mailbox of the
  * caller's stand-in, so that it keeps its place among the callee's.  The
  * subprocess watches the deadline, and cancels the call when it has passed. */
+#include "actor/send/message.h"
 #include "actor/trace/trace.h"
 #include "subprocess/parent/state.h"
 

@@ -2,6 +2,7 @@
 #include "subprocess/parent/process_call.h"
 
 #include "actor/call/call.h"
+#include "actor/run/call.h"
 #include "base/text/utf8.h"
 #include "subprocess/parent/state.h"
 

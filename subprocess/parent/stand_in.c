@@ -10,7 +10,9 @@
  * its real backlog, and the subprocess never has to refuse a message. */
 #include <stdlib.h>
 
+#include "actor/mailbox/control.h"
 #include "actor/run/lifecycle.h"
+#include "actor/run/turn.h"
 #include "actor/send/put.h"
 #include "actor/trace/trace.h"
 #include "subprocess/parent/state.h"

@@ -17,6 +17,7 @@
 #define HTI_SUBPROCESS_PARENT_STATE_H
 
 #include "actor/call/cancel.h"
+#include "actor/event/sender.h"
 #include "actor/registry/kin.h"
 #include "subprocess/parent/cargo.h"
 #include "subprocess/parent/carrier.h"

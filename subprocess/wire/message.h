@@ -7,6 +7,7 @@
 #define HTI_SUBPROCESS_WIRE_MESSAGE_H
 
 #include "actor/trace/span_bytes.h"
+#include "actor/trace/state.h"
 #include "subprocess/wire/record.h"
 
 /* Returns the method, the arguments, the metadata and the trace of a cast or a

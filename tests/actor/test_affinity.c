@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Senders that follow their receiver.  The test turns two schedulers itself,
  * and says how long a message takes. */
+#include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 #include "actor/state/slot.h"
 #include "tests/lib/check.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calls here: every way to end, and mailboxes at their bounds. */
 #include "actor/call/call.h"
+#include "actor/state/slot.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"

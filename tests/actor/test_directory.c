@@ -2,6 +2,7 @@
 /* Names here and on other nodes, and what peers are told. */
 #include <sched.h>
 
+#include "actor/registry/groups.h"
 #include "actor/state/state.h"
 #include "tests/actor/recorder.h"
 

@@ -5,9 +5,11 @@
 
 #include <stdio.h>
 
+#include "actor/registry/find.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/kin.h"
 #include "actor/registry/name_cache.h"
+#include "actor/state/slot.h"
 #include "tests/actor/threads.h"
 
 #define PARENTS  32

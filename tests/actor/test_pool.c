@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <stdatomic.h>
 
-#include "actor/mailbox/mailbox.h"
 #include "actor/run/blocking.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"

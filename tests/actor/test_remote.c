@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Casts, calls and refs that the runtime sends to a peer, or takes from it. */
+#include "actor/state/slot.h"
 #include "tests/actor/remote_peer.h"
 
 /* ---- out ---------------------------------------------------------------- */

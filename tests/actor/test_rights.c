@@ -4,6 +4,7 @@
  */
 #include "actor/registry/rights.h"
 #include "actor/state/slot.h"
+#include "base/access/policy_internal.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 

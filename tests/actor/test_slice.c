@@ -2,6 +2,7 @@
 /* Turns and rounds are limited by time, and schedulers share their actors where
  * that pays.  The test turns two schedulers itself, and each callback says how
  * long it has taken. */
+#include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Timers, watched descriptors, and the heap of deadlines. */
-#include "actor/event/timer.h"
 #include "actor/sched/sched_deadline.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"

@@ -2,6 +2,7 @@
 /* test_trace_state.c - the tracestate of a trace, and the attributes of a span.
  */
 #include "actor/trace/span_bytes.h"
+#include "actor/trace/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 

@@ -2,6 +2,7 @@
 /* Actors that wait, and mailboxes that drop, while threads race. */
 #include <unistd.h>
 
+#include "base/os/error_message.h"
 #include "tests/actor/threads.h"
 
 #define ACTORS 8

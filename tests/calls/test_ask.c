@@ -2,6 +2,7 @@
 /* Tries, breakers, gathering, forwarding, deadlines and cancels, on simulated
  * time. */
 #include "actor/ask/proxy.h"
+#include "actor/state/slot.h"
 #include "tests/calls/world.h"
 
 static struct result r;

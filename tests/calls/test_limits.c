@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What one greedy caller can take from the others. */
 #include "actor/ask/proxy.h"
+#include "actor/state/slot.h"
 #include "base/access/policy.h"
 #include "tests/calls/world.h"
 

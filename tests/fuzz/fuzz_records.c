@@ -6,6 +6,7 @@
  *
  * Input: steps of eight bytes: what to do, and the members of a record. */
 #include "actor/call/call.h"
+#include "actor/state/slot.h"
 #include "subprocess/parent/state.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/pipe.h"

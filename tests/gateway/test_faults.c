@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "actor/state/state.h"
+#include "actor/trace/spans.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
 #include "base/data/bytes.h"

@@ -3,7 +3,7 @@
  * loop, part again when they are busy, and miss no byte on the way. */
 #include <fcntl.h>
 
-#include "actor/sched/sched.h"
+#include "actor/state/thread.h"
 #include "tests/node/fixture.h"
 
 #define ROUNDS 200

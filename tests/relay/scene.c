@@ -2,8 +2,8 @@
 /* scene.c - see scene.h. */
 #include "tests/relay/scene.h"
 
-#include "actor/call/call.h"
 #include "actor/state/slot.h"
+#include "actor/state/thread.h"
 
 struct scene scene;
 

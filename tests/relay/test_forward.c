@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_forward.c - a router loses no cast at a full destination, and passes the
  * back pressure on to its own senders. */
-#include "actor/mailbox/mailbox.h"
+#include "actor/sched/sched.h"
 #include "tests/relay/places.h"
 
 enum { MAILBOX = 4, TIMEOUT_MS = 200 };

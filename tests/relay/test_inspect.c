@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_inspect.c - inspections of a subprocess that is stalled, that crashes,
  * or that is of an older release. */
-#include "actor/inspect/inspect.h"
 #include "actor/state/slot.h"
 #include "node/admin/admin.h"
 #include "proto/admin/inspect.pb-c.h"

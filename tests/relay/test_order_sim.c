@@ -7,7 +7,7 @@
  * Each receiver sees the numbers of each sender rise, sees the sender's end
  * last, and handles every cast that was accepted.  HT_SEEDS sets the number of
  * runs. */
-#include "actor/mailbox/mailbox.h"
+#include "actor/sched/sched.h"
 #include "tests/lib/splitmix.h"
 #include "tests/relay/scene.h"
 

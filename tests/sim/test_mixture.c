@@ -9,6 +9,7 @@
 #include <sched.h>
 
 #include "actor/call/call.h"
+#include "actor/run/wait.h"
 #include "tests/lib/host.h"
 #include "tests/sim/sim_faults.h"
 

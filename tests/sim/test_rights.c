@@ -9,6 +9,7 @@
 #include "actor/state/state.h"
 #include "addons/entity/data/data.h"
 #include "addons/store/kv/member/member.h"
+#include "base/access/policy_internal.h"
 #include "proto/admin/inspect.pb-c.h"
 #include "sim/cluster.h"
 #include "tests/lib/check.h"

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "actor/sched/handoff.h"
+#include "actor/state/birth.h"
 #include "base/data/container.h"
 #include "base/os/clock.h"
 #include "base/os/thread.h"

@@ -9,7 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "actor/sched/sched.h"
+#include "actor/registry/directory.h"
+#include "actor/state/thread.h"
 #include "base/data/bytes.h"
 #include "base/report/setting.h"
 #include "node/server/server.h"

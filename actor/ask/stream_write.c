@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stream_write.c - implements the writing end of a stream, which is a call with
+ * many replies.  The call's cancellation record counts how many more the reader
+ * accepts.  stream.c is the reading end. */
+#include <string.h>
+
+#include "actor/call/cancel.h"
+#include "actor/call/cancel_record.h"
+#include "actor/event/enter.h"
+#include "actor/run/call.h"
+#include "actor/run/wait.h"
+
+#define LINK_MS 10 /* a writer tries a full link again after this */
+
+static ht_err
+send_item(ht_node *node, const struct hti_origin *o, ht_bytes data)
+{
+    return o->node != 0 ? node->remote->reply_more(node->remote_arg, o, data)
+                        : hti_rt_deliver_item(node, o->tag, 0, data);
+}
+
+/* A record would let a cancel close a layer's call, of which nobody is told. */
+static ht_err find_stream(ht_actor *self, ht_call call, struct hti_answer **ret)
+{
+    const struct hti_answer *answer =
+        hti_is_current(self) ? hti_answer_find(self, call) : NULL;
+
+    return answer != NULL && hti_is_of_layer(&answer->origin)
+               ? HT_EUNSUPPORTED
+               : hti_cancel_record_ensure(self, call, ret);
+}
+
+static ht_err write_item(const struct hti_answer *answer, ht_bytes data)
+{
+    struct hti_cancel_record *i = answer->cancel_record;
+    ht_err err =
+        data.data == NULL && data.len > 0  ? HT_EINVAL
+        : data.len > HTI_MESSAGE_BYTES_MAX ? HT_ETOOBIG
+        : answer->origin.demand == 0
+            ? HT_EUNSUPPORTED
+            : hti_cancel_record_take_demand(i, hti_demand_of(data.len));
+
+    i->link_full = false;
+    if (err != HT_OK) {
+        return err;
+    }
+    err = send_item(i->node, &answer->origin, data);
+    if (err != HT_OK) {
+        hti_cancel_record_return_demand(i, hti_demand_of(data.len));
+    }
+    i->written = i->written || err == HT_OK;
+    i->link_full = err == HT_EBUSY;
+    return err == HT_ENOCONN ? HT_ENOENT : err;
+}
+
+/* A call to nobody, which only its timeout ends. */
+static ht_err take_nothing(const struct hti_msg_call *call, void *arg)
+{
+    (void)call;
+    (void)arg;
+    return HT_OK;
+}
+
+static void on_paused(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    HTI_ENTER(self);
+    struct hti_answer *answer =
+        hti_answer_find(self, (ht_call){(uintptr_t)arg});
+
+    (void)reply;
+    if (answer != NULL) {
+        answer->cancel_record->pausing = false;
+        hti_cancel_record_tell(answer->cancel_record);
+    }
+}
+
+/* Returns HT_EBUSY if on_change will run. */
+static ht_err pause_for_link(ht_actor *self, struct hti_cancel_record *i)
+{
+    static const struct hti_how how = {.take = take_nothing, .untraced = true};
+    struct hti_view view = {.node = self->node->local_handle};
+
+    i->pausing = i->pausing ||
+                 hti_call_async(self, &view, LINK_MS, &how, on_paused,
+                                (void *)(uintptr_t)i->call.id, NULL) == HT_OK;
+    return i->pausing ? HT_EBUSY : HT_ENOMEM;
+}
+
+ht_err ht_reply_more(ht_actor *self, ht_call call, const void *data, size_t len)
+{
+    HTI_ENTER(self);
+    struct hti_answer *answer;
+    ht_err err = find_stream(self, call, &answer);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    err = write_item(answer, (ht_bytes){data, len});
+    return answer->cancel_record->link_full
+               ? pause_for_link(self, answer->cancel_record)
+               : err;
+}
+
+/* Returns HT_EBUSY if the message is to be tried again. */
+static ht_err wait_for_demand(const struct hti_answer *answer)
+{
+    struct hti_cancel_record *i = answer->cancel_record;
+    const struct hti_how how = {.whom = "its reader",
+                                .take = hti_cancel_record_take_waiter,
+                                .arg = i,
+                                .untraced = true};
+    struct hti_view view = {.variant = {"demand", strlen("demand")},
+                            .node = i->node->local_handle};
+    uint32_t left = hti_ms_until(i->node, answer->deadline_ns);
+    ht_reply reply;
+    ht_err err;
+
+    if (left == 0) {
+        return HT_ENOENT;
+    }
+    err = hti_call_wait(i->node, HT_OK, &view, i->link_full ? LINK_MS : left,
+                        &how, &reply);
+    ht_reply_fini(&reply);
+    return err == HT_OK || err == HT_EEXIST || err == HT_ETIMEDOUT ? HT_EBUSY
+                                                                   : err;
+}
+
+ht_err
+ht_reply_more_wait(ht_actor *self, ht_call call, const void *data, size_t len)
+{
+    HTI_ENTER(self);
+    struct hti_answer *answer;
+    ht_err err = find_stream(self, call, &answer);
+
+    /* At once, or the error would show only when a reader is slow. */
+    if (err != HT_OK || !hti_may_wait(self->node)) {
+        return err != HT_OK ? err : HT_EINVAL;
+    }
+    do {
+        answer = hti_answer_find(self, call);
+        err = answer != NULL ? write_item(answer, (ht_bytes){data, len})
+                             : HT_ENOENT;
+        if (err == HT_EBUSY) {
+            err = wait_for_demand(answer);
+        }
+    } while (err == HT_EBUSY);
+    return err;
+}

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* enter.c - makes an attached thread the runner of its actor for the length of
+ * one public function (enter.h).  It handles no item, and wakes the actor if
+ * one has arrived. */
+#include "actor/event/enter.h"
+
+#include <sys/eventfd.h>
+
+#include "actor/event/attachment.h"
+#include "actor/event/relation.h"
+#include "actor/mailbox/control.h"
+#include "actor/sched/sched.h"
+
+_Thread_local struct hti_attachment *hti_attachments;
+
+void hti_attachment_set_readable(struct hti_attachment *at, bool on)
+{
+    if (on != at->is_readable) {
+        at->is_readable = on;
+        (void)(on ? eventfd_write(at->fd, 1)
+                  : eventfd_read(at->fd, &(eventfd_t){0}));
+    }
+}
+
+void hti_attachment_refresh(struct hti_attachment *at, ht_actor *a)
+{
+    hti_attachment_set_readable(
+        at, (atomic_load(&a->control) & HTI_CONTROL_ENDS) != 0 ||
+                (hti_inbox_of(a)->pause == NULL && !hti_inbox_is_empty(a)));
+}
+
+struct hti_attachment **hti_attachment_place_of(const ht_actor *handle)
+{
+    struct hti_attachment **place = &hti_attachments;
+
+    while (*place != NULL && &(*place)->handle != handle) {
+        place = &(*place)->next;
+    }
+    return place;
+}
+
+static bool is_alive(const struct hti_attachment *at)
+{
+    return at->epoch == hti_epoch && at->actor != NULL;
+}
+
+/* Returns the slot, or NULL if the actor has ended. */
+static ht_actor *go_inside(struct hti_attachment *at)
+{
+    ht_actor *a;
+
+    pthread_mutex_lock(&at->lock);
+    a = at->actor;
+    at->is_inside = a != NULL;
+    pthread_mutex_unlock(&at->lock);
+    if (a == NULL) {
+        return NULL;
+    }
+    /* A thread that is cancelled in a wait would stay inside for ever. */
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &at->cancel_state);
+    at->outer = hti_thread;
+    hti_thread.node = NULL;
+    hti_thread.lost = a->node;
+    hti_thread.sched = at->sched;
+    hti_thread.in_turn = false;
+    hti_thread.actor = a;
+    a->state = at->handle.state;
+    return a;
+}
+
+struct hti_entry hti_attachment_enter(const ht_actor *self,
+                                      const char *function)
+{
+    struct hti_attachment *at = *hti_attachment_place_of(self);
+
+    if (at != NULL && !at->is_inside) {
+        return (struct hti_entry){is_alive(at) ? go_inside(at) : NULL, at};
+    }
+    if (at != NULL && at->actor == hti_thread.actor) {
+        return (struct hti_entry){hti_thread.actor, NULL};
+    }
+    if (self != NULL) {
+        ht_log_mistake(self->node, function,
+                       "only the actor's own callbacks, or the thread that has "
+                       "attached it, may pass it as self");
+    }
+    return (struct hti_entry){0};
+}
+
+/* Only a scheduler ends the actor.  If this thread did, the node could be freed
+ * before the thread has returned from the runtime. */
+void hti_attachment_leave(struct hti_attachment *at)
+{
+    ht_trace trace = hti_thread.trace;
+    int cancel_state = at->cancel_state;
+    ht_actor *a;
+
+    if (!at->is_inside) {
+        return;
+    }
+    a = at->actor;
+    /* What the thread does next need not be for the call that it has taken. */
+    a->serving = 0;
+    if (hti_inbox_of(a)->cancelled) {
+        (void)hti_actor_control(a->node, a->self_pid, HTI_CONTROL_STOP,
+                                HT_EXIT_DRAINED, "drained");
+    }
+    hti_tell_waiting_senders(a);
+    pthread_mutex_lock(&at->lock);
+    hti_attachment_refresh(at, a);
+    at->outer.trace = trace;
+    at->outer.user = hti_thread.user;
+    hti_thread = at->outer;
+    at->is_inside = false;
+    if (atomic_load(&a->control) != 0 || hti_inbox_has_new(a)) {
+        hti_actor_wake(a);
+    }
+    pthread_mutex_unlock(&at->lock);
+    (void)pthread_setcancelstate(cancel_state, &cancel_state);
+}
+
+ht_ref hti_attached_ref(const ht_node *node)
+{
+    const struct hti_attachment *at = hti_attachments;
+
+    while (at != NULL && (at->handle.node != node || !is_alive(at))) {
+        at = at->next;
+    }
+    return at != NULL ? ht_self(&at->handle) : (ht_ref){0};
+}
+
+ht_node *hti_rt_node_of_thread(void)
+{
+    const struct hti_attachment *at = hti_attachments;
+
+    if (hti_thread.actor != NULL) {
+        return hti_thread.actor->node;
+    }
+    return at != NULL && is_alive(at) ? at->handle.node : NULL;
+}
+
+ht_actor *hti_handle_of(ht_actor *a)
+{
+    struct hti_attachment *at = hti_inbox_of(a)->attachment;
+
+    return at != NULL ? &at->handle : a;
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* control.c - records a request in an actor's control bits, together with its
+ * reason, and wakes the actor (control.h). */
+#include "actor/mailbox/control.h"
+
+#include <string.h>
+
+#include "actor/sched/sched.h"
+
+char *hti_exit_text_copy(const char *text)
+{
+    size_t len = text != NULL ? strlen(text) : 0;
+    char *copy = len > 0 ? hti_alloc(len + 1) : NULL;
+
+    return copy != NULL ? memcpy(copy, text, len + 1) : NULL;
+}
+
+/* A stand-in ends when its actor has ended, or when the node stops. */
+static bool is_passed_on(ht_node *node, uint64_t pid)
+{
+    return hti_pid_process(pid) != 0 && hti_parent_ops_of(node) != NULL &&
+           !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
+}
+
+ht_err hti_actor_control_here(ht_node *node,
+                              uint64_t pid,
+                              uint32_t control,
+                              ht_exit_kind kind,
+                              const char *text)
+{
+    char *copy = hti_exit_text_copy(text);
+    ht_actor *a = hti_actor_lock(node, pid);
+    uint32_t old;
+
+    if (a == NULL) {
+        hti_free(copy);
+        return HT_ENOPROC;
+    }
+    old = atomic_fetch_or(&a->control, control);
+    /* The reason is that of the first failure, or else of the first stop. */
+    if ((control & ~old & (HTI_CONTROL_STOP | HTI_CONTROL_FAIL)) != 0) {
+        char *before = a->stop_text;
+
+        a->stop_kind = kind;
+        a->stop_text = copy;
+        copy = before;
+    }
+    hti_actor_unlock(a);
+    hti_free(copy);
+    hti_actor_wake(a);
+    return HT_OK;
+}
+
+ht_err hti_actor_control(ht_node *node,
+                         uint64_t pid,
+                         uint32_t control,
+                         ht_exit_kind kind,
+                         const char *text)
+{
+    if (!is_passed_on(node, pid)) {
+        return hti_actor_control_here(node, pid, control, kind, text);
+    }
+    hti_parent_ops_of(node)->control(
+        node->parent_arg, pid, control,
+        &(ht_exit){kind, text != NULL ? text : ""});
+    return HT_OK;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* call.h - makes calls for the higher modules.  It stands in run because a
+ * caller may wait.  call/call.h has the records of both sides.
+ *
+ * Thread: any, but a function that takes self is for that actor's runner. */
+#ifndef HTI_ACTOR_RUN_CALL_H
+#define HTI_ACTOR_RUN_CALL_H
+
+#include "actor/call/call.h"
+
+/* These implement ht_call_async() and ht_call_wait().  how may be NULL.  err is
+ * the result of the function that has filled in view. */
+ht_err hti_call_async(ht_actor *self,
+                      struct hti_view *view,
+                      uint32_t timeout_ms,
+                      const struct hti_how *how,
+                      ht_reply_fn on_reply,
+                      void *arg,
+                      ht_call_id *ret_call);
+ht_err hti_call_wait(ht_node *node,
+                     ht_err err,
+                     struct hti_view *view,
+                     uint32_t timeout_ms,
+                     const struct hti_how *how,
+                     ht_reply *ret_reply);
+/* Put a call into the mailbox of view's target here.  Fails as ht_cast(). */
+ht_err hti_call_post(ht_node *node,
+                     const struct hti_view *view,
+                     const struct hti_msg_call *call);
+
+#endif /* HTI_ACTOR_RUN_CALL_H */

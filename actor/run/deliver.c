@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* deliver.c - decides what becomes of an item that has left a mailbox.  A timer
+ * may send a message, and a link may end the actor, so the module that queues
+ * them cannot do this itself. */
+#include "actor/run/deliver.h"
+
+#include <string.h>
+
+#include "actor/call/call.h"
+#include "actor/event/fd_watch.h"
+#include "actor/inspect/serve.h"
+#include "actor/mailbox/control.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/turn.h"
+#include "actor/send/put.h"
+#include "actor/state/birth.h"
+#include "base/text/utf8.h"
+
+HTI_RARE void hti_item_bounce(ht_node *node, struct hti_item *item)
+{
+    switch (item->kind) {
+    case HTI_ITEM_MESSAGE:
+        hti_msg_bounce(node, HTI_CONTAINER(item, struct ht_msg, item),
+                       HT_ENOPROC);
+        break;
+    case HTI_ITEM_REPLY:
+        hti_flight_release(HTI_CONTAINER(item, struct hti_flight, item));
+        break;
+    case HTI_ITEM_SIGNAL:
+        hti_relation_bounce(node,
+                            HTI_CONTAINER(item, struct hti_relation, item));
+        break;
+    case HTI_ITEM_TIMER:
+        hti_timer_bounce(HTI_CONTAINER(item, struct hti_timer, item));
+        break;
+    case HTI_ITEM_WATCH:
+        hti_watch_bounce((struct hti_watch *)(void *)item);
+        break;
+    case HTI_ITEM_EVENT:
+        HTI_CONTAINER(item, struct hti_event_item, item)->release(item);
+        break;
+    case HTI_ITEM_DONE:
+    case HTI_ITEM_RUN:
+        hti_function_drop(HTI_CONTAINER(item, struct hti_function, item));
+        break;
+    case HTI_ITEM_LETTER:
+        hti_letter_of(item)->drop(hti_letter_of(item) + 1);
+        break;
+    }
+}
+
+/* ---- timers -------------------------------------------------------------- */
+
+static ht_err timer_deliver(ht_actor *self, struct hti_timer *t)
+{
+    ht_event event = {.kind = HT_EVENT_TIMER};
+
+    if (t->for_answers) {
+        hti_answer_expire(self);
+        return HT_OK;
+    }
+    if (t->msg != NULL) {
+        /* A local mailbox counts its refusals itself. */
+        if (ht_send(self->node, t->to, &t->msg) != HT_OK &&
+            !hti_is_local(self->node, t->to)) {
+            atomic_fetch_add(&self->node->dropped, 1);
+        }
+        return HT_OK;
+    }
+    event.u.timer.timer.id = t->id;
+    event.u.timer.arg = t->arg;
+    return hti_actor_event(self, &event);
+}
+
+ht_err hti_timer_run(ht_actor *self, struct hti_timer *t)
+{
+    ht_err err = hti_timer_arrive(self, t) ? timer_deliver(self, t) : HT_OK;
+
+    hti_timer_unref(t);
+    return err;
+}
+
+/* ---- monitors and links -------------------------------------------------- */
+
+#define FATAL_TEXT_SIZE 256
+
+/* Returns whether a linked actor has shut down because the process of self is
+ * ending. */
+static bool shares_fate(const ht_actor *self, const struct hti_relation *r)
+{
+    const ht_node *node = self->node;
+
+    return node->stopping || node->refusing ||
+           (hti_is_local(node, r->from) &&
+            hti_pid_process(r->from.pid) == hti_pid_process(self->self_pid) &&
+            strcmp(hti_relation_text(r), HTI_NODE_STOPS) == 0);
+}
+
+/* Returns the exit with which a fatal relation ends self, whose text may be in
+ * room.  A remote supervisor takes HT_EXIT_NOCONNECTION and HT_EXIT_SHUTDOWN
+ * for the end of its child's node.  So if a child ends with another actor, the
+ * first becomes a failure, and the second gets a mark. */
+static ht_exit fatal_exit(const ht_actor *self,
+                          const struct hti_relation *r,
+                          char room[FATAL_TEXT_SIZE])
+{
+    const struct hti_kind_birth *birth = self->birth;
+    ht_exit why = {r->why, hti_relation_text(r)};
+
+    if (birth == NULL || !birth->supervised ||
+        ht_ref_equal(r->from, birth->spawner)) {
+        return why;
+    }
+    if (why.kind == HT_EXIT_NOCONNECTION) {
+        why.kind = HT_EXIT_FAILED;
+    } else if (why.kind == HT_EXIT_SHUTDOWN && !shares_fate(self, r)) {
+        (void)hti_utf8_format(room, FATAL_TEXT_SIZE, HTI_LINKED_SHUTDOWN "%s",
+                              why.text);
+        why.text = room;
+    }
+    return why;
+}
+
+static HTI_RARE void end_with(ht_actor *self, const struct hti_relation *r)
+{
+    char room[FATAL_TEXT_SIZE];
+    const ht_exit why = fatal_exit(self, r, room);
+
+    hti_actor_end(self, &why);
+}
+
+static ht_err relation_deliver(ht_actor *self, const struct hti_relation *r)
+{
+    const ht_exit why = {.kind = r->why, .text = hti_relation_text(r)};
+    ht_event event = {.kind = HT_EVENT_DOWN};
+
+    switch (r->kind) {
+    case HTI_RELATION_MONITOR:
+        event.u.down.monitor.id = r->id;
+        event.u.down.ref = r->from;
+        event.u.down.why = why;
+        break;
+    case HTI_RELATION_LINK:
+        if (hti_relation_is_fatal(self, r)) {
+            end_with(self, r);
+            return HT_OK;
+        }
+        if (!self->trap_exit) {
+            return HT_OK;
+        }
+        event.kind = HT_EVENT_EXIT;
+        event.u.exit.from = r->from;
+        event.u.exit.why = why;
+        break;
+    case HTI_RELATION_WRITABLE:
+        event.kind = HT_EVENT_WRITABLE;
+        event.u.writable.ref = r->from;
+        break;
+    }
+    return hti_actor_event(self, &event);
+}
+
+ht_err hti_relation_run(ht_actor *self, struct hti_relation *r)
+{
+    ht_err err =
+        hti_relation_arrive(self->node, r) ? relation_deliver(self, r) : HT_OK;
+
+    hti_relation_free(self->node, r);
+    return err;
+}
+
+void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *r)
+{
+    if (hti_relation_arrive(self->node, r)) {
+        char room[FATAL_TEXT_SIZE];
+        const ht_exit why = fatal_exit(self, r, room);
+
+        (void)hti_actor_control(self->node, self->self_pid,
+                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL, why.kind,
+                                why.text);
+    }
+    hti_relation_free(self->node, r);
+}
+
+/* ---- the items of an inbox ----------------------------------------------- */
+
+static inline void count_remote(ht_node *node, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_MESSAGE && hti_msg_of(item)->via != 0 &&
+        node->remote != NULL) {
+        node->remote->count(node->remote_arg, hti_msg_of(item)->via,
+                            HTI_CAST_HANDLED, 1);
+    }
+}
+
+/* If this were inlined, every message would pay for saving registers. */
+static HTI_RARE void count_tapped(ht_actor *a, struct hti_item *item)
+{
+    hti_tap_item(a, item);
+    count_remote(a->node, item);
+}
+
+void hti_inbox_count(ht_actor *a, struct hti_item *item)
+{
+    hti_count_handled(a);
+    if (hti_is_tapped(a)) {
+        count_tapped(a, item);
+    } else {
+        count_remote(a->node, item);
+    }
+}
+
+void hti_inbox_end(ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    struct hti_item *item;
+
+    if (!a->has_inbox) {
+        return;
+    }
+    hti_spin_lock(&in->lock);
+    atomic_store(&in->when_full, HT_REFUSE);
+    hti_spin_unlock(&in->lock);
+    hti_inbox_unstash(a);
+    while ((item = hti_inbox_take(a)) != NULL) {
+        hti_item_bounce(a->node, item);
+    }
+    in->filter = NULL;
+    in->pause = NULL; /* hti_timer_end() has stopped it */
+    in->jam = (struct hti_jam){0};
+    in->waits = in->held = in->has_state = a->has_inbox = false;
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stash.c - implements the stash, in which an actor puts messages aside for
+ * later.  A stashed call stays open. */
+#include "actor/event/enter.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/mailbox/mailbox.h"
+#include "actor/send/message.h"
+
+/* Calls that have ended would fill the stash of an actor that is not ready for
+ * a long time. */
+static void forget_ended(ht_actor *a, struct hti_inbox *in)
+{
+    ht_trace trace = ht_trace_current(); /* hti_msg_open() changes it */
+    while (in->stash.first != NULL &&
+           hti_msg_has_ended(a, hti_msg_of(in->stash.first))) {
+        in->stash_load -= hti_item_load(in->stash.first);
+        ht_msg_free(hti_msg_of(hti_items_shift(&in->stash)));
+    }
+    (void)ht_trace_set(&trace);
+}
+
+static ht_err stash(ht_actor *a, const ht_msg *msg, ht_call call)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    ht_msg *copy;
+
+    forget_ended(a, in);
+    if (hti_is_full(a, in->stash_load, msg->bytes)) {
+        return HT_EBUSY;
+    }
+    copy = hti_msg_copy_open(msg, call);
+    if (copy == NULL) {
+        return HT_ENOMEM;
+    }
+    copy->item.pid = a->self_pid;
+    hti_items_append(&in->stash, &copy->item);
+    in->stash_load += hti_item_load(&copy->item);
+    return HT_OK;
+}
+
+ht_err ht_stash(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    HTI_ENTER(self);
+
+    if (!hti_is_current(self) || msg == NULL ||
+        (msg->call != NULL) != (call.id != 0) || hti_layer_answers(self)) {
+        return HT_EINVAL;
+    }
+    return hti_inbox_attach(self) == HT_OK ? stash(self, msg, call) : HT_ENOMEM;
+}
+
+void ht_unstash(ht_actor *self)
+{
+    HTI_ENTER(self);
+
+    if (hti_is_current(self) && self->has_inbox) {
+        hti_inbox_unstash(self);
+    }
+}

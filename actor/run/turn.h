@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* turn.h - gives actors their turns, in which they handle the items of their
+ * mailboxes.
+ *
+ * Thread: the actor's runner. */
+#ifndef HTI_ACTOR_RUN_TURN_H
+#define HTI_ACTOR_RUN_TURN_H
+
+#include "actor/mailbox/item.h"
+
+/* Gives turns to the actors in the scheduler's run queue, until they have
+ * handled about budget items.  Returns how many items they have handled. */
+unsigned hti_run_actors(struct hti_sched *sched, unsigned budget);
+/* Gives a turn of at most limit items to an actor that has left the scheduler's
+ * run queue.  Returns how many it has handled. */
+unsigned
+hti_run_actor(struct hti_sched *sched, ht_actor *actor, unsigned limit);
+/* Gives up the slot after a turn.  It becomes IDLE, or returns to a run queue
+ * if it has more to do.  (run) */
+void hti_actor_let_go(ht_actor *actor);
+
+/* ---- the runner's end of the mailbox ------------------------------------- */
+
+/* Sets the limits of an actor that begins. */
+void hti_mailbox_limit(ht_actor *actor, uint32_t messages, uint32_t bytes);
+/* Makes the message that was just popped count against the limits again, until
+ * hti_mailbox_discharge() is called with its load (HTI_LOAD_*).  (run) */
+void hti_mailbox_recharge(ht_actor *actor, const ht_msg *msg);
+static inline void hti_mailbox_discharge(ht_actor *actor, uint64_t load)
+{
+    actor->taken += load;
+}
+/* Bounces all that is queued.  (run) */
+void hti_mailbox_bounce(ht_actor *actor);
+static inline void hti_count_handled(ht_actor *a)
+{
+    atomic_store_explicit(
+        &a->handled,
+        atomic_load_explicit(&a->handled, memory_order_relaxed) + 1,
+        memory_order_relaxed);
+}
+
+/* ---- any item, step by step ---------------------------------------------- */
+
+/* Returns the name that log lines use for the item's callback.  It is valid
+ * until the item is freed. */
+const char *hti_item_name(struct hti_item *item);
+/* Runs the item's callback.  An error must end the actor. */
+ht_err hti_item_run(ht_actor *actor, struct hti_item *item);
+/* Returns whether hti_item_free() must be called after hti_item_run().  Other
+ * items are released by running them. */
+static inline bool hti_item_outlives_run(const struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_MESSAGE || item->kind == HTI_ITEM_REPLY;
+}
+void hti_item_free(struct hti_item *item);
+
+#endif /* HTI_ACTOR_RUN_TURN_H */
