@@ -5,9 +5,9 @@
  * A supervisor is an ordinary actor that gets an event when a child ends (it
  * traps exits, as in Erlang).  Its restart strategy decides which children are
  * affected, and only marks them with the flags stop_due and start_due.
- * advance() then stops the marked children one at a time, from the last to the
- * first, and waits for each to end.  After that it starts the marked children
- * from the first to the last.
+ * hti_sup_advance() then stops the marked children one at a time, from the last
+ * to the first, and waits for each to end.  After that it starts the marked
+ * children from the first to the last.
  *
  * A child that has failed restarts after a pause (base/data/backoff.h).  A
  * supervisor may have a restart limit, called its intensity.  If more than that
@@ -48,41 +48,46 @@
 
 /* A caller waits here until a child has been added or removed.  If the wait is
  * cancelled first, the supervisor frees this. */
-struct waiter {
+struct hti_sup_waiter {
     struct hti_wait wait;
     _Atomic bool ended;
     ht_err err;
 };
 
 /* Queues of the children that are marked, so that no step looks at all. */
-enum queue { STOPS, STARTS, ADDS, QUEUES };
+enum hti_sup_queue {
+    HTI_SUP_STOPS,
+    HTI_SUP_STARTS,
+    HTI_SUP_ADDS,
+    HTI_SUP_QUEUES
+};
 
-struct child {
+struct hti_sup_child {
     UT_hash_handle hh;     /* by id */
     UT_hash_handle by_ref; /* while it runs */
-    TAILQ_ENTRY(child) due[QUEUES];
-    bool queued[QUEUES];
+    TAILQ_ENTRY(hti_sup_child) due[HTI_SUP_QUEUES];
+    bool queued[HTI_SUP_QUEUES];
     ht_actor_spec actor;    /* its name is in id[] */
     ht_remote_spec *remote; /* NULL: it is a local child */
     ht_restart restart;
     uint32_t shutdown_ms;
-    ht_ref ref;            /* none: it does not run */
-    bool stop_due;         /* to be stopped */
-    bool start_due;        /* to be started */
-    bool forget;           /* to be removed when it has ended */
-    bool added;            /* not started yet: an error goes to the waiter */
-    struct waiter *waiter; /* may be NULL */
+    ht_ref ref;     /* none: it does not run */
+    bool stop_due;  /* to be stopped */
+    bool start_due; /* to be started */
+    bool forget;    /* to be removed when it has ended */
+    bool added;     /* not started yet: an error goes to the waiter */
+    struct hti_sup_waiter *waiter;   /* may be NULL */
     struct hti_child_health *health; /* NULL until a supervisor has it */
     struct hti_backoff backoff;
     ht_timer_id pause; /* it is not started again before that; 0: none */
     char id[];
 };
-TAILQ_HEAD(children, child);
+TAILQ_HEAD(hti_sup_children, hti_sup_child);
 
-static const ht_behavior behavior;
+static const ht_behavior hti_sup_behavior;
 
 /* The end of a child that counts against the intensity. */
-struct end {
+struct hti_sup_end {
     uint64_t at_ms;
     /* The subprocess whose crash was the cause, or zeros. */
     uint64_t node;
@@ -90,26 +95,26 @@ struct end {
     uintptr_t child; /* This address of the child is never dereferenced. */
 };
 
-struct supervisor {
+struct hti_sup {
     ht_actor *self;
     ht_ref parent;
     ht_strategy strategy;
     uint32_t intensity; /* 0: no limit */
     uint32_t period_ms;
-    struct child *children; /* in their order */
-    struct child *running;
-    struct children due[QUEUES];
+    struct hti_sup_child *children; /* in their order */
+    struct hti_sup_child *running;
+    struct hti_sup_children due[HTI_SUP_QUEUES];
     struct hti_timer *spare;
-    size_t pauses;          /* children that have one */
-    struct child *stopping; /* told to stop, not ended yet; or NULL */
-    ht_timer_id timer;      /* when stopping is killed; 0: never */
-    uint64_t ends;          /* children that ended by themselves, so far */
-    struct end latest[];    /* the last `intensity` of them, a ring */
+    size_t pauses;                  /* children that have one */
+    struct hti_sup_child *stopping; /* told to stop, not ended yet; or NULL */
+    ht_timer_id timer;              /* when stopping is killed; 0: never */
+    uint64_t ends;               /* children that ended by themselves, so far */
+    struct hti_sup_end latest[]; /* the last `intensity` of them, a ring */
 };
 
 /* ---- children ----------------------------------------------------------- */
 
-static const char *id_of(const ht_child_spec *spec)
+static const char *hti_sup_id_of(const ht_child_spec *spec)
 {
     if (spec->id != NULL) {
         return spec->id;
@@ -117,7 +122,7 @@ static const char *id_of(const ht_child_spec *spec)
     return spec->remote != NULL ? spec->remote->name : spec->actor.name;
 }
 
-static void child_free(struct child *child)
+static void hti_sup_child_free(struct hti_sup_child *child)
 {
     if (child != NULL) {
         hti_child_health_unref(child->health);
@@ -126,17 +131,18 @@ static void child_free(struct child *child)
     }
 }
 
-static struct child *child_new(const ht_child_spec *spec)
+static struct hti_sup_child *hti_sup_child_new(const ht_child_spec *spec)
 {
-    const char *id = id_of(spec), *name = spec->actor.name;
+    const char *id = hti_sup_id_of(spec), *name = spec->actor.name;
     size_t id_size = strlen(id) + 1;
     size_t name_size = name != NULL ? strlen(name) + 1 : 0;
-    struct child *child = calloc(1, sizeof *child + id_size + name_size);
+    struct hti_sup_child *child =
+        calloc(1, sizeof *child + id_size + name_size);
 
     if (child == NULL ||
         (spec->remote != NULL &&
          (child->remote = hti_remote_spec_copy(spec->remote)) == NULL)) {
-        child_free(child);
+        hti_sup_child_free(child);
         return NULL;
     }
     memcpy(child->id, id, id_size);
@@ -151,18 +157,20 @@ static struct child *child_new(const ht_child_spec *spec)
     return child;
 }
 
-static struct child *child_by_id(struct supervisor *sup, const char *id)
+static struct hti_sup_child *hti_sup_child_by_id(struct hti_sup *sup,
+                                                 const char *id)
 {
-    struct child *child;
+    struct hti_sup_child *child;
 
     HASH_FIND(hh, sup->children, id, (unsigned)strlen(id), child);
     return child;
 }
 
 /* HT_EEXIST, HT_ENOMEM. */
-static ht_err child_enter(struct supervisor *sup, struct child *child)
+static ht_err hti_sup_child_enter(struct hti_sup *sup,
+                                  struct hti_sup_child *child)
 {
-    if (child_by_id(sup, child->id) != NULL) {
+    if (hti_sup_child_by_id(sup, child->id) != NULL) {
         return HT_EEXIST;
     }
     child->health = hti_child_health_new(sup->self);
@@ -174,18 +182,19 @@ static ht_err child_enter(struct supervisor *sup, struct child *child)
     return hti_in_table(&child->hh) ? HT_OK : HT_ENOMEM;
 }
 
-static struct child *child_by_ref(struct supervisor *sup, ht_ref ref)
+static struct hti_sup_child *hti_sup_child_by_ref(struct hti_sup *sup,
+                                                  ht_ref ref)
 {
-    struct child *child;
+    struct hti_sup_child *child;
 
     HASH_FIND(by_ref, sup->running, &ref, sizeof ref, child);
     return child;
 }
 
-static void set_queued(struct supervisor *sup,
-                       struct child *child,
-                       enum queue q,
-                       bool queued)
+static void hti_sup_set_queued(struct hti_sup *sup,
+                               struct hti_sup_child *child,
+                               enum hti_sup_queue q,
+                               bool queued)
 {
     if (child->queued[q]) {
         TAILQ_REMOVE(&sup->due[q], child, due[q]);
@@ -198,23 +207,25 @@ static void set_queued(struct supervisor *sup,
 
 /* Updates the queues of a child whose marks have changed.  It goes to the end
  * of its queues. */
-static void requeue(struct supervisor *sup, struct child *child)
+static void hti_sup_requeue(struct hti_sup *sup, struct hti_sup_child *child)
 {
     bool rests = sup->strategy == HT_ONE_FOR_ONE && child->pause.id != 0;
 
-    set_queued(sup, child, STOPS, child->stop_due || child->forget);
-    set_queued(sup, child, STARTS, child->start_due && !rests);
-    set_queued(sup, child, ADDS, child->start_due && child->added);
+    hti_sup_set_queued(sup, child, HTI_SUP_STOPS,
+                       child->stop_due || child->forget);
+    hti_sup_set_queued(sup, child, HTI_SUP_STARTS, child->start_due && !rests);
+    hti_sup_set_queued(sup, child, HTI_SUP_ADDS,
+                       child->start_due && child->added);
 }
 
-static bool child_runs(const struct child *child)
+static bool hti_sup_child_runs(const struct hti_sup_child *child)
 {
     return !ht_ref_is_none(child->ref);
 }
 
-static void child_answer(struct child *child, ht_err err)
+static void hti_sup_child_answer(struct hti_sup_child *child, ht_err err)
 {
-    struct waiter *waiter = child->waiter;
+    struct hti_sup_waiter *waiter = child->waiter;
 
     child->waiter = NULL;
     if (waiter == NULL || atomic_exchange(&waiter->ended, true)) {
@@ -226,14 +237,14 @@ static void child_answer(struct child *child, ht_err err)
 }
 
 /* Frees a child whose supervisor has ended. */
-static void child_drop(void *child)
+static void hti_sup_child_drop(void *child)
 {
-    child_answer(child, HT_ENOPROC);
-    child_free(child);
+    hti_sup_child_answer(child, HT_ENOPROC);
+    hti_sup_child_free(child);
 }
 
 /* Ends the pause before a restart, whether or not its time has passed. */
-static void pause_end(struct supervisor *sup, struct child *child)
+static void hti_sup_pause_end(struct hti_sup *sup, struct hti_sup_child *child)
 {
     if (child->pause.id != 0) {
         ht_timer_cancel(sup->self, child->pause);
@@ -242,20 +253,22 @@ static void pause_end(struct supervisor *sup, struct child *child)
     }
 }
 
-static void child_forget(struct supervisor *sup, struct child *child)
+static void hti_sup_child_forget(struct hti_sup *sup,
+                                 struct hti_sup_child *child)
 {
-    assert(!child_runs(child) && sup->stopping != child);
-    pause_end(sup, child);
-    child_answer(child, HT_OK);
-    for (enum queue q = 0; q < QUEUES; q++) {
-        set_queued(sup, child, q, false);
+    assert(!hti_sup_child_runs(child) && sup->stopping != child);
+    hti_sup_pause_end(sup, child);
+    hti_sup_child_answer(child, HT_OK);
+    for (enum hti_sup_queue q = 0; q < HTI_SUP_QUEUES; q++) {
+        hti_sup_set_queued(sup, child, q, false);
     }
     HASH_DEL(sup->children, child);
-    child_free(child);
+    hti_sup_child_free(child);
 }
 
 /* A child that could not be found at its end would never start again. */
-static ht_err child_track(struct supervisor *sup, struct child *child)
+static ht_err hti_sup_child_track(struct hti_sup *sup,
+                                  struct hti_sup_child *child)
 {
     HASH_ADD(by_ref, sup->running, ref, sizeof child->ref, child);
     if (hti_in_table(&child->by_ref)) {
@@ -265,7 +278,8 @@ static ht_err child_track(struct supervisor *sup, struct child *child)
     return HT_ENOMEM;
 }
 
-static ht_err child_start(struct supervisor *sup, struct child *child)
+static ht_err hti_sup_child_start(struct hti_sup *sup,
+                                  struct hti_sup_child *child)
 {
     ht_node *node = ht_actor_node(sup->self);
     ht_err err =
@@ -276,14 +290,14 @@ static ht_err child_start(struct supervisor *sup, struct child *child)
                                 &child->ref);
 
     if (err == HT_OK) {
-        err = child_track(sup, child);
+        err = hti_sup_child_track(sup, child);
     }
     if (err != HT_OK) {
         child->ref = (ht_ref){0, 0};
         return err;
     }
     child->start_due = false;
-    requeue(sup, child);
+    hti_sup_requeue(sup, child);
     /* HT_ENOPROC: it has ended already. */
     err = hti_directory_register_child(node->directory, ht_self(sup->self).pid,
                                        child->id, child->ref.pid);
@@ -296,10 +310,10 @@ static ht_err child_start(struct supervisor *sup, struct child *child)
 
 /* ---- restarts ----------------------------------------------------------- */
 
-static void log_child(struct supervisor *sup,
+static void log_child(struct hti_sup *sup,
                       ht_log_level level,
                       const char *id,
-                      const struct child *child,
+                      const struct hti_sup_child *child,
                       const char *what,
                       const char *text)
 {
@@ -307,11 +321,11 @@ static void log_child(struct supervisor *sup,
             "child=\"%s\" %s=\"%s\"", child->id, what, text);
 }
 
-static struct end end_of(const struct supervisor *sup,
-                         const struct child *child,
-                         const ht_exit *why)
+static struct hti_sup_end end_of(const struct hti_sup *sup,
+                                 const struct hti_sup_child *child,
+                                 const ht_exit *why)
 {
-    struct end end = {.at_ms = ht_now_ms(ht_actor_node(sup->self))};
+    struct hti_sup_end end = {.at_ms = ht_now_ms(ht_actor_node(sup->self))};
     struct hti_child_facts facts;
 
     if (why->kind == HT_EXIT_FAILED &&
@@ -328,12 +342,12 @@ static struct end end_of(const struct supervisor *sup,
  * child.  The next process of a subprocess has another number.  One crash
  * cannot end a child twice, so such a child only passes on the reason of a
  * crash. */
-static bool is_counted(const struct supervisor *sup, struct end end)
+static bool is_counted(const struct hti_sup *sup, struct hti_sup_end end)
 {
     for (uint64_t back = 1;
          end.process != 0 && back <= sup->ends && back <= sup->intensity;
          back++) {
-        const struct end *earlier =
+        const struct hti_sup_end *earlier =
             &sup->latest[(sup->ends - back) % sup->intensity];
 
         if (end.at_ms - earlier->at_ms >= sup->period_ms) {
@@ -348,9 +362,12 @@ static bool is_counted(const struct supervisor *sup, struct end end)
 
 /* Counts a child that has ended by itself.  Returns false if that exceeds the
  * restart intensity. */
-static bool end_allowed(struct supervisor *sup, struct end end)
+static bool hti_sup_end_allowed(struct hti_sup *sup,
+                                const struct hti_sup_child *child,
+                                const ht_exit *why)
 {
-    struct end *oldest;
+    const struct hti_sup_end end = end_of(sup, child, why);
+    struct hti_sup_end *oldest;
 
     if (sup->intensity == 0 || is_counted(sup, end)) {
         return true;
@@ -365,7 +382,7 @@ static bool end_allowed(struct supervisor *sup, struct end end)
     return true;
 }
 
-static void pause_begin(struct supervisor *sup, struct child *child)
+static void pause_begin(struct hti_sup *sup, struct hti_sup_child *child)
 {
     uint64_t random;
     uint32_t pause_ms;
@@ -373,7 +390,7 @@ static void pause_begin(struct supervisor *sup, struct child *child)
     hti_rt_random(ht_actor_node(sup->self), &random, sizeof random);
     pause_ms = hti_backoff_next(&child->backoff,
                                 ht_now_ms(ht_actor_node(sup->self)), random);
-    pause_end(sup, child);
+    hti_sup_pause_end(sup, child);
     if (ht_timer_start(sup->self, pause_ms, 0, child, &child->pause) != HT_OK) {
         child->pause.id = SPARE_PAUSE;
         hti_timer_spare_start(sup->spare, pause_ms);
@@ -381,49 +398,50 @@ static void pause_begin(struct supervisor *sup, struct child *child)
     sup->pauses++;
 }
 
-static void pause_expire(struct supervisor *sup, struct child *child)
+static void pause_expire(struct hti_sup *sup, struct hti_sup_child *child)
 {
-    pause_end(sup, child);
+    hti_sup_pause_end(sup, child);
     if (sup->strategy == HT_ONE_FOR_ONE) {
-        requeue(sup, child);
+        hti_sup_requeue(sup, child);
     }
 }
 
 /* Mark what must stop and start because a child has failed. */
-static void plan_restart(struct supervisor *sup, struct child *failed)
+static void plan_restart(struct hti_sup *sup, struct hti_sup_child *failed)
 {
-    struct child *child;
+    struct hti_sup_child *child;
 
     failed->start_due = true;
     pause_begin(sup, failed);
     if (sup->strategy == HT_ONE_FOR_ONE) {
-        set_queued(sup, failed, STARTS, false);
+        hti_sup_set_queued(sup, failed, HTI_SUP_STARTS, false);
         return;
     }
     for (child = sup->strategy == HT_ONE_FOR_ALL ? sup->children : failed;
          child != NULL; child = child->hh.next) {
-        if (child != failed && child_runs(child)) {
+        if (child != failed && hti_sup_child_runs(child)) {
             child->stop_due = true;
             child->forget |= child->restart == HT_TEMPORARY;
             child->start_due = !child->forget;
         }
-        requeue(sup, child);
+        hti_sup_requeue(sup, child);
     }
 }
 
 /* ---- stopping and starting ---------------------------------------------- */
 
 /* Stops the next marked child.  Returns true while a child is being stopped;
- * its exit will call advance() again. */
-static bool advance_stops(struct supervisor *sup)
+ * its exit will call hti_sup_advance() again. */
+static bool advance_stops(struct hti_sup *sup)
 {
-    struct child *child;
+    struct hti_sup_child *child;
 
     if (sup->stopping != NULL) {
         return true;
     }
-    while ((child = TAILQ_LAST(&sup->due[STOPS], children)) != NULL) {
-        if (child->stop_due && child_runs(child)) {
+    while ((child = TAILQ_LAST(&sup->due[HTI_SUP_STOPS], hti_sup_children)) !=
+           NULL) {
+        if (child->stop_due && hti_sup_child_runs(child)) {
             /* If it has ended by itself, its exit will come. */
             sup->stopping = child;
             sup->timer = hti_supervised_stop(sup->self, child->ref,
@@ -431,9 +449,9 @@ static bool advance_stops(struct supervisor *sup)
             return true;
         }
         child->stop_due = false;
-        set_queued(sup, child, STOPS, false);
-        if (child->forget && !child_runs(child)) {
-            child_forget(sup, child);
+        hti_sup_set_queued(sup, child, HTI_SUP_STOPS, false);
+        if (child->forget && !hti_sup_child_runs(child)) {
+            hti_sup_child_forget(sup, child);
         }
     }
     return false;
@@ -442,28 +460,28 @@ static bool advance_stops(struct supervisor *sup)
 /* An init that has failed may have started a branch, which is being stopped
  * now. The child counts as running until then, so that no successor starts
  * beside that branch.  Without memory, the successor does not wait. */
-static void await_remains(struct supervisor *sup, struct child *child)
+static void await_remains(struct hti_sup *sup, struct hti_sup_child *child)
 {
     const ht_ref ref = {ht_self(sup->self).node, hti_relation_owned(sup->self)};
     ht_monitor_id monitor;
 
-    if (ref.pid == 0 || child_by_ref(sup, ref) != NULL ||
+    if (ref.pid == 0 || hti_sup_child_by_ref(sup, ref) != NULL ||
         ht_monitor(sup->self, ref, &monitor) != HT_OK) {
         return;
     }
     child->ref = ref;
-    child->stop_due = child_track(sup, child) == HT_OK;
+    child->stop_due = hti_sup_child_track(sup, child) == HT_OK;
     if (!child->stop_due) {
         child->ref = (ht_ref){0, 0};
     }
 }
 
 static ht_err
-start_failed(struct supervisor *sup, struct child *child, ht_err err)
+start_failed(struct hti_sup *sup, struct hti_sup_child *child, ht_err err)
 {
     if (child->added) {
-        child_answer(child, err);
-        child_forget(sup, child);
+        hti_sup_child_answer(child, err);
+        hti_sup_child_forget(sup, child);
         return HT_OK;
     }
     log_child(sup, HT_LOG_WARN, "HT-SUPERVISOR-START", child, "err",
@@ -481,28 +499,28 @@ start_failed(struct supervisor *sup, struct child *child, ht_err err)
 /* Returns the next child to start, or NULL.  While a child waits out its pause,
  * no other child restarts, unless the strategy is HT_ONE_FOR_ONE.  A newly
  * added child never waits. */
-static struct child *next_start(const struct supervisor *sup)
+static struct hti_sup_child *next_start(const struct hti_sup *sup)
 {
     bool paused = sup->strategy != HT_ONE_FOR_ONE && sup->pauses > 0;
 
-    return TAILQ_FIRST(&sup->due[paused ? ADDS : STARTS]);
+    return TAILQ_FIRST(&sup->due[paused ? HTI_SUP_ADDS : HTI_SUP_STARTS]);
 }
 
 /* Stop and start what is marked.  An error ends the supervisor. */
-static ht_err advance(struct supervisor *sup)
+static ht_err hti_sup_advance(struct hti_sup *sup)
 {
     while (!advance_stops(sup)) {
-        struct child *child = next_start(sup);
+        struct hti_sup_child *child = next_start(sup);
         ht_err err;
 
         if (child == NULL) {
             return HT_OK;
         }
         hti_init_failure_clear();
-        err = child_start(sup, child);
+        err = hti_sup_child_start(sup, child);
         if (err == HT_OK) {
             child->added = false;
-            child_answer(child, HT_OK);
+            hti_sup_child_answer(child, HT_OK);
         } else {
             err = start_failed(sup, child, err);
             if (err != HT_OK) {
@@ -521,8 +539,9 @@ static bool is_abnormal(ht_exit_kind kind)
            kind != HT_EXIT_DRAINED;
 }
 
-static ht_err
-child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
+static ht_err child_ended(struct hti_sup *sup,
+                          struct hti_sup_child *child,
+                          const ht_exit *why)
 {
     bool asked = child->stop_due || child->forget;
     /* One node may have run more children than the intensity allows, or an
@@ -553,7 +572,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
         log_child(sup, is_planned ? HT_LOG_INFO : HT_LOG_WARN,
                   "HT-SUPERVISOR-RESTART", child, ht_exit_name(why->kind),
                   why->text);
-        if (!is_lost && !end_allowed(sup, end_of(sup, child, why))) {
+        if (!is_lost && !hti_sup_end_allowed(sup, child, why)) {
             log_child(sup, HT_LOG_ERROR, "HT-SUPERVISOR-GIVE-UP", child,
                       "reason", "too many restarts");
             hti_health_give_up(sup->self, child->id);
@@ -563,26 +582,27 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
         plan_restart(sup, child);
     } else if (child->restart == HT_TEMPORARY && !child->start_due) {
         child->forget = true;
-        requeue(sup, child);
+        hti_sup_requeue(sup, child);
     }
-    return advance(sup);
+    return hti_sup_advance(sup);
 }
 
-static ht_err sup_event(ht_actor *self, const ht_event *event)
+static ht_err hti_sup_event(ht_actor *self, const ht_event *event)
 {
-    struct supervisor *sup = ht_state(self);
+    struct hti_sup *sup = ht_state(self);
 
     if (event->kind == HT_EVENT_TIMER && event->u.timer.arg == sup) {
-        for (struct child *c = sup->children; c != NULL; c = c->hh.next) {
+        for (struct hti_sup_child *c = sup->children; c != NULL;
+             c = c->hh.next) {
             if (c->pause.id == SPARE_PAUSE) {
                 pause_expire(sup, c);
             }
         }
-        return advance(sup);
+        return hti_sup_advance(sup);
     }
     if (event->kind == HT_EVENT_TIMER && event->u.timer.arg != NULL) {
         pause_expire(sup, event->u.timer.arg);
-        return advance(sup);
+        return hti_sup_advance(sup);
     }
     if (event->kind == HT_EVENT_TIMER) {
         sup->timer.id = 0;
@@ -590,13 +610,15 @@ static ht_err sup_event(ht_actor *self, const ht_event *event)
             ht_kill(ht_actor_node(self), sup->stopping->ref);
         }
     } else if (event->kind == HT_EVENT_DOWN) {
-        struct child *child = child_by_ref(sup, event->u.down.ref);
+        struct hti_sup_child *child =
+            hti_sup_child_by_ref(sup, event->u.down.ref);
 
         if (child != NULL) {
             return child_ended(sup, child, &event->u.down.why);
         }
     } else if (event->kind == HT_EVENT_EXIT) {
-        struct child *child = child_by_ref(sup, event->u.exit.from);
+        struct hti_sup_child *child =
+            hti_sup_child_by_ref(sup, event->u.exit.from);
 
         if (child != NULL) {
             return child_ended(sup, child, &event->u.exit.why);
@@ -610,9 +632,9 @@ static ht_err sup_event(ht_actor *self, const ht_event *event)
 
 /* ---- adding and removing ------------------------------------------------ */
 
-static void go_on(struct supervisor *sup)
+static void go_on(struct hti_sup *sup)
 {
-    ht_err err = advance(sup);
+    ht_err err = hti_sup_advance(sup);
 
     if (err != HT_OK) {
         hti_actor_end(sup->self, &(ht_exit){HT_EXIT_FAILED, ht_strerror(err)});
@@ -621,49 +643,49 @@ static void go_on(struct supervisor *sup)
 
 static void on_add(ht_actor *self, void *arg)
 {
-    bool is_one = hti_actor_behavior(self) == &behavior;
-    struct supervisor *sup = ht_state(self);
-    struct child *child = arg;
-    ht_err err = is_one ? child_enter(sup, child) : HT_EINVAL;
+    bool is_one = hti_actor_behavior(self) == &hti_sup_behavior;
+    struct hti_sup *sup = ht_state(self);
+    struct hti_sup_child *child = arg;
+    ht_err err = is_one ? hti_sup_child_enter(sup, child) : HT_EINVAL;
 
     if (err != HT_OK) {
-        child_answer(child, err);
-        child_free(child);
+        hti_sup_child_answer(child, err);
+        hti_sup_child_free(child);
         return;
     }
     child->added = true;
     child->start_due = true;
-    requeue(sup, child);
+    hti_sup_requeue(sup, child);
     go_on(sup);
 }
 
 /* arg is no child of the supervisor: it has the id of one, and a waiter. */
 static void on_remove(ht_actor *self, void *arg)
 {
-    struct supervisor *sup = ht_state(self);
-    struct child *asked = arg, *child = NULL;
+    struct hti_sup *sup = ht_state(self);
+    struct hti_sup_child *asked = arg, *child = NULL;
 
-    if (hti_actor_behavior(self) == &behavior) {
-        child = child_by_id(sup, asked->id);
+    if (hti_actor_behavior(self) == &hti_sup_behavior) {
+        child = hti_sup_child_by_id(sup, asked->id);
     }
     if (child == NULL || child->forget) {
-        child_answer(asked, HT_ENOENT);
+        hti_sup_child_answer(asked, HT_ENOENT);
         free(asked);
         return;
     }
-    child_answer(child, HT_ECANCELLED);
+    hti_sup_child_answer(child, HT_ECANCELLED);
     child->waiter = asked->waiter;
     free(asked);
     child->stop_due = true;
     child->start_due = false;
     child->forget = true;
-    requeue(sup, child);
+    hti_sup_requeue(sup, child);
     go_on(sup);
 }
 
-static ht_err waiter_new(ht_node *node, struct waiter **ret_waiter)
+static ht_err waiter_new(ht_node *node, struct hti_sup_waiter **ret_waiter)
 {
-    struct waiter *waiter = calloc(1, sizeof *waiter);
+    struct hti_sup_waiter *waiter = calloc(1, sizeof *waiter);
     ht_err err = waiter != NULL
                      ? hti_wait_init(&waiter->wait, node, "a supervisor")
                      : HT_ENOMEM;
@@ -678,7 +700,7 @@ static ht_err waiter_new(ht_node *node, struct waiter **ret_waiter)
 
 /* Takes waiter.  A stop cancels the wait, because the supervisor may be waiting
  * for the end of this very actor. */
-static ht_err waiter_wait(struct waiter *waiter)
+static ht_err waiter_wait(struct hti_sup_waiter *waiter)
 {
     ht_err err = hti_wait_for(&waiter->wait, HTI_WAIT_PAUSE, HT_INFINITE);
 
@@ -699,9 +721,9 @@ static ht_err waiter_wait(struct waiter *waiter)
 static ht_err request(ht_node *node,
                       ht_ref supervisor,
                       void (*fn)(ht_actor *self, void *child),
-                      struct child *child)
+                      struct hti_sup_child *child)
 {
-    struct waiter *waiter = NULL;
+    struct hti_sup_waiter *waiter = NULL;
     ht_err err;
 
     if (child == NULL) {
@@ -710,11 +732,11 @@ static ht_err request(ht_node *node,
     err = hti_may_wait(node) ? waiter_new(node, &waiter) : HT_OK;
     if (err == HT_OK) {
         child->waiter = waiter;
-        err = ht_run_in(node, supervisor, fn, child_drop, child);
+        err = ht_run_in(node, supervisor, fn, hti_sup_child_drop, child);
     }
     if (err != HT_OK) {
-        child_answer(child, err);
-        child_free(child);
+        hti_sup_child_answer(child, err);
+        hti_sup_child_free(child);
     }
     return waiter != NULL ? waiter_wait(waiter) : err;
 }
@@ -736,7 +758,7 @@ static const char *why_invalid_child(const ht_child_spec *spec)
     if (problem != NULL) {
         return problem;
     }
-    if (hti_name_len(id_of(spec)) <= 0 ||
+    if (hti_name_len(hti_sup_id_of(spec)) <= 0 ||
         (spec->actor.name != NULL && hti_name_len(spec->actor.name) <= 0)) {
         return "it needs an id or actor.name, of 1 to 255 bytes of UTF-8";
     }
@@ -745,7 +767,7 @@ static const char *why_invalid_child(const ht_child_spec *spec)
                : NULL;
 }
 
-static ht_err check_child(ht_node *node, const ht_child_spec *spec)
+static ht_err hti_sup_check_child(ht_node *node, const ht_child_spec *spec)
 {
     return hti_invalid(node, "ht_child_spec", why_invalid_child(spec));
 }
@@ -753,10 +775,11 @@ static ht_err check_child(ht_node *node, const ht_child_spec *spec)
 ht_err
 ht_supervisor_add(ht_node *node, ht_ref supervisor, const ht_child_spec *spec)
 {
-    ht_err err = check_child(node, spec);
+    ht_err err = hti_sup_check_child(node, spec);
 
-    return err == HT_OK ? request(node, supervisor, on_add, child_new(spec))
-                        : err;
+    return err == HT_OK
+               ? request(node, supervisor, on_add, hti_sup_child_new(spec))
+               : err;
 }
 
 ht_err ht_supervisor_remove(ht_node *node, ht_ref supervisor, const char *id)
@@ -764,7 +787,7 @@ ht_err ht_supervisor_remove(ht_node *node, ht_ref supervisor, const char *id)
     const ht_child_spec spec = {.id = id};
 
     return hti_name_len(id) > 0
-               ? request(node, supervisor, on_remove, child_new(&spec))
+               ? request(node, supervisor, on_remove, hti_sup_child_new(&spec))
                : HT_EINVAL;
 }
 
@@ -783,7 +806,8 @@ ht_ref ht_supervisor_child(ht_node *node, ht_ref supervisor, const char *id)
 
 /* ---- inspection --------------------------------------------------------- */
 
-static void show_child(ht_node *node, const struct child *child, FILE *out)
+static void
+show_child(ht_node *node, const struct hti_sup_child *child, FILE *out)
 {
     const ht_ref ref = hti_supervised_real(node, child->ref);
     char id[HTI_NAME_BYTES_MAX + 1], on[HTI_NAME_BYTES_MAX + 1];
@@ -793,12 +817,12 @@ static void show_child(ht_node *node, const struct child *child, FILE *out)
     hti_child_health_read(child->health, &facts);
     hti_utf8_copy_printable(id, sizeof id, child->id, strlen(child->id));
     hti_name_node(node, ref.node, on, sizeof on);
-    state = facts.state == HTI_CHILD_HELD           ? "held"
-            : facts.state == HTI_CHILD_WAITS        ? "waiting"
-            : child->stop_due                       ? "stopping"
-            : !ht_ref_is_none(ref)                  ? "running"
-            : child->start_due || child_runs(child) ? "starting"
-                                                    : "ended";
+    state = facts.state == HTI_CHILD_HELD                   ? "held"
+            : facts.state == HTI_CHILD_WAITS                ? "waiting"
+            : child->stop_due                               ? "stopping"
+            : !ht_ref_is_none(ref)                          ? "running"
+            : child->start_due || hti_sup_child_runs(child) ? "starting"
+                                                            : "ended";
     (void)fprintf(out, "child=%s node=%s state=%s restarts=%" PRIu64, id,
                   on[0] != '\0' ? on : "-", state, facts.restarts);
     (void)fprintf(out, "%s%s\n", facts.error[0] != '\0' ? " last_error=" : "",
@@ -808,9 +832,9 @@ static void show_child(ht_node *node, const struct child *child, FILE *out)
 /* The text is cut at HT_SHOW_MAX, which makes the stream fail. */
 static void sup_show(ht_actor *self, FILE *out)
 {
-    const struct supervisor *sup = ht_state(self);
+    const struct hti_sup *sup = ht_state(self);
 
-    for (const struct child *child = sup->children;
+    for (const struct hti_sup_child *child = sup->children;
          child != NULL && !ferror(out); child = child->hh.next) {
         show_child(self->node, child, out);
     }
@@ -820,16 +844,16 @@ static void sup_show(ht_actor *self, FILE *out)
 
 /* A reaper ends the children.  They are unlinked first: otherwise the end of
  * the supervisor would end them all at once. */
-static void sup_free(struct supervisor *sup, ht_actor *self)
+static void sup_free(struct hti_sup *sup, ht_actor *self)
 {
     struct hti_reap *reap = calloc(HASH_COUNT(sup->children) + 1, sizeof *reap);
-    struct child *first = sup->children, *child;
+    struct hti_sup_child *first = sup->children, *child;
     size_t count = 0;
 
     HASH_CLEAR(by_ref, sup->running);
     HASH_CLEAR(hh, sup->children);
     for (child = first; child != NULL; child = child->hh.next) {
-        if (!child_runs(child)) {
+        if (!hti_sup_child_runs(child)) {
             continue;
         }
         ht_unlink(self, child->ref);
@@ -844,7 +868,7 @@ static void sup_free(struct supervisor *sup, ht_actor *self)
     free(reap);
     while ((child = first) != NULL) {
         first = child->hh.next;
-        child_drop(child);
+        hti_sup_child_drop(child);
     }
     hti_health_leave(self);
     free(sup);
@@ -861,10 +885,10 @@ struct sup_args {
     ht_ref parent;
 };
 
-static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
+static struct hti_sup *sup_new(ht_actor *self, const struct sup_args *args)
 {
     const ht_supervisor_spec *spec = args->spec;
-    struct supervisor *sup =
+    struct hti_sup *sup =
         calloc(1, sizeof *sup + spec->intensity * sizeof sup->latest[0]);
 
     if (sup == NULL || (sup->spare = hti_timer_spare_new(self, sup)) == NULL) {
@@ -876,7 +900,7 @@ static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
     sup->strategy = spec->strategy;
     sup->intensity = spec->intensity;
     sup->period_ms = spec->period_ms != 0 ? spec->period_ms : PERIOD_MS_DEFAULT;
-    for (enum queue q = 0; q < QUEUES; q++) {
+    for (enum hti_sup_queue q = 0; q < HTI_SUP_QUEUES; q++) {
         TAILQ_INIT(&sup->due[q]);
     }
     return sup;
@@ -885,7 +909,7 @@ static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
 static ht_err sup_init(ht_actor *self, void *arg)
 {
     const struct sup_args *args = arg;
-    struct supervisor *sup = sup_new(self, args);
+    struct hti_sup *sup = sup_new(self, args);
     ht_err err;
 
     if (sup == NULL) {
@@ -893,14 +917,15 @@ static ht_err sup_init(ht_actor *self, void *arg)
     }
     err = hti_health_enter(self);
     for (size_t i = 0; err == HT_OK && i < args->spec->children_count; i++) {
-        struct child *child = child_new(&args->spec->children[i]);
+        struct hti_sup_child *child =
+            hti_sup_child_new(&args->spec->children[i]);
 
-        err = child != NULL ? child_enter(sup, child) : HT_ENOMEM;
+        err = child != NULL ? hti_sup_child_enter(sup, child) : HT_ENOMEM;
         if (err != HT_OK) {
-            child_free(child);
+            hti_sup_child_free(child);
             break;
         }
-        err = child_start(sup, child);
+        err = hti_sup_child_start(sup, child);
     }
     if (err != HT_OK) {
         sup_free(sup, self);
@@ -910,10 +935,10 @@ static ht_err sup_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static const ht_behavior behavior = {.init = sup_init,
-                                     .on_event = sup_event,
-                                     .terminate = sup_terminate,
-                                     .show = sup_show};
+static const ht_behavior hti_sup_behavior = {.init = sup_init,
+                                             .on_event = hti_sup_event,
+                                             .terminate = sup_terminate,
+                                             .show = sup_show};
 
 static const char *why_invalid(const ht_supervisor_spec *spec)
 {
@@ -937,7 +962,7 @@ ht_err ht_supervisor_start(ht_node *node,
 {
     ht_actor *parent = ht_current();
     struct sup_args args = {spec, {0, 0}};
-    ht_actor_spec actor = {.behavior = &behavior,
+    ht_actor_spec actor = {.behavior = &hti_sup_behavior,
                            .arg = &args,
                            .trap_exit = true,
                            .local_only = true};
@@ -951,7 +976,7 @@ ht_err ht_supervisor_start(ht_node *node,
                        "supervisor starts none of them");
     }
     for (size_t i = 0; i < spec->children_count; i++) {
-        if (check_child(node, &spec->children[i]) != HT_OK) {
+        if (hti_sup_check_child(node, &spec->children[i]) != HT_OK) {
             return HT_EINVAL;
         }
         actor.system = actor.system || spec->children[i].actor.system;
