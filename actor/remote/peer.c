@@ -9,6 +9,7 @@
 #include "actor/mailbox/control.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
+#include "actor/run/adjust.h"
 #include "actor/state/slot.h"
 
 /* ---- signals ------------------------------------------------------------ */
@@ -59,7 +60,9 @@ static ht_err attach(ht_node *node,
     } else if (hti_relation_find(node, key) == NULL) {
         hti_relation_attach(node, r);
         attached = true;
-        hti_slot_of(node, pid)->was_linked |= may_stop;
+        if (may_stop) {
+            hti_actor_note_far_link(hti_slot_of(node, pid));
+        }
     }
     pthread_mutex_unlock(&node->lock);
     if (!attached) {

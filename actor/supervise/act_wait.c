@@ -21,7 +21,7 @@ static ht_err on_init(ht_actor *self, void *arg)
 {
     struct act *act = arg;
 
-    self->sender = act->sender;
+    (void)ht_send_as(act->sender);
     (void)ht_trace_set(&act->trace);
     ht_set_state(self, act->arg);
     act->result = act->body(self, act->arg);

@@ -8,6 +8,7 @@
 
 #include "actor/mailbox/control.h"
 #include "actor/registry/groups.h"
+#include "actor/run/adjust.h"
 #include "actor/run/lifecycle.h"
 #include "actor/send/send.h"
 #include "actor/state/birth.h"
@@ -97,7 +98,7 @@ static void set_child(ht_actor *self, ht_ref child)
     hti_child_set_real(d->health, child);
     if (self->node->subprocess == NULL && hti_is_local(self->node, child) &&
         hti_pid_process(child.pid) != 0) {
-        self->traits |= HTI_TRAIT_EARLY;
+        hti_actor_mark_early_stop(self);
     }
 }
 

@@ -24,6 +24,7 @@
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
+#include "actor/run/adjust.h"
 #include "actor/run/lifecycle.h"
 #include "actor/run/turn.h"
 #include "actor/state/birth.h"
@@ -675,10 +676,7 @@ ht_err hti_kind_adopt(ht_actor *self, const char *kind, ht_ref deputy)
                                       .supervised = !ht_ref_is_none(deputy),
                                       .end = child_end},
                             .kind = found};
-    self->birth = &child->birth;
-    if (child->birth.supervised) {
-        self->traits |= HTI_TRAIT_FAR_CHILD;
-    }
+    hti_actor_adopt_birth(self, &child->birth);
     return child->birth.supervised ? ht_link(self, deputy) : HT_OK;
 }
 

@@ -11,15 +11,9 @@
 #include "actor/inspect/inspect.h"
 #include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/run/adjust.h"
 #include "actor/state/slot.h"
 #include "subprocess/inside/state.h"
-
-/* The values of ht_actor.exposure.  They change under the lock `exposing`. */
-enum exposure {
-    HIDDEN,
-    EXPOSED,
-    ENDED, /* the slot is not free until the parent releases it */
-};
 
 /* Returns the number of a service, or 0 if it cannot be described.  The lock
  * must be held. */
@@ -90,11 +84,11 @@ void hti_uplink_expose(void *arg, uint64_t pid)
     struct hti_uplink *uplink = arg;
     ht_actor *a = hti_slot_of(uplink->node, pid);
 
-    if (a == NULL || a->exposure != HIDDEN) {
+    if (a == NULL || a->exposure != HTI_EXPOSURE_HIDDEN) {
         return;
     }
     pthread_mutex_lock(&uplink->exposing);
-    if (is_living(a, pid) && a->exposure == HIDDEN) {
+    if (is_living(a, pid) && a->exposure == HTI_EXPOSURE_HIDDEN) {
         (void)hti_wire_send(&uplink->wire,
                             &(struct hti_record){.kind = HTI_RECORD_EXPOSE,
                                                  .flags = flags_of(a),
@@ -103,7 +97,7 @@ void hti_uplink_expose(void *arg, uint64_t pid)
                                                  .number = a->messages_max,
                                                  .demand = a->bytes_max});
         tell_service(uplink, a, pid);
-        a->exposure = EXPOSED;
+        hti_actor_note_exposed(a);
     }
     pthread_mutex_unlock(&uplink->exposing);
 }
@@ -121,7 +115,7 @@ void hti_uplink_service_changed(void *arg, ht_actor *actor)
     struct hti_uplink *uplink = arg;
 
     pthread_mutex_lock(&uplink->exposing);
-    if (actor->exposure == EXPOSED) {
+    if (actor->exposure == HTI_EXPOSURE_KNOWN) {
         tell_service(uplink, actor, actor->self_pid);
     }
     pthread_mutex_unlock(&uplink->exposing);
@@ -138,10 +132,9 @@ bool hti_uplink_ended(void *arg, ht_actor *actor, const ht_exit *why)
 
     hti_carried_ended(uplink, actor->self_pid);
     pthread_mutex_lock(&uplink->exposing);
-    was_exposed = actor->exposure == EXPOSED;
+    was_exposed = actor->exposure == HTI_EXPOSURE_KNOWN;
     if (was_exposed) {
-        actor->self_pid = 0;
-        actor->exposure = ENDED;
+        hti_actor_keep_slot(actor);
         (void)hti_wire_send(&uplink->wire, &record);
     }
     pthread_mutex_unlock(&uplink->exposing);
@@ -153,11 +146,9 @@ bool hti_uplink_ended(void *arg, ht_actor *actor, const ht_exit *why)
 void hti_uplink_release(struct hti_uplink *uplink, uint64_t pid)
 {
     ht_actor *a = hti_slot_of(uplink->node, pid);
-    uint8_t ended = ENDED;
 
-    if (a != NULL &&
-        atomic_compare_exchange_strong(&a->exposure, &ended, HIDDEN)) {
-        hti_slot_give_back(a);
+    if (a != NULL) {
+        hti_actor_release_slot(a);
     }
 }
 

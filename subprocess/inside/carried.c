@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "actor/mailbox/control.h"
+#include "actor/run/adjust.h"
 #include "actor/sched/handoff.h"
 #include "actor/send/pause.h"
 #include "base/text/utf8.h"
@@ -265,7 +266,9 @@ ht_err hti_carried_born(void *arg, ht_actor *a, const char *name)
         free(c);
         return HT_ENOMEM;
     }
-    a->behavior = is_unborn ? &hti_unborn : a->behavior;
+    if (is_unborn) {
+        hti_actor_replace_behavior(a, &hti_unborn);
+    }
     return HT_OK;
 }
 

@@ -7,9 +7,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "actor/event/fd_watch.h"
-#include "actor/event/timer.h"
 #include "actor/mailbox/control.h"
+#include "actor/run/adjust.h"
 #include "actor/supervise/kind.h"
 #include "base/text/utf8.h"
 #include "subprocess/inside/state.h"
@@ -408,7 +407,7 @@ static ht_err run_init(struct hti_carried *c)
     }
     if (err != HT_OK) {
         report(c, "init", ht_strerror(err));
-        self->behavior = &hti_unborn;
+        hti_actor_replace_behavior(self, &hti_unborn);
     }
     (void)finish(c, HTI_STAGE_RUNS);
     return err;
@@ -435,7 +434,7 @@ static ht_err run_restore(struct hti_carried *c)
     }
     hti_restore_drop(c);
     if (err != HT_OK) {
-        self->behavior = &hti_unborn;
+        hti_actor_replace_behavior(self, &hti_unborn);
     }
     return err != HT_OK ? err : in.err;
 }
@@ -459,17 +458,6 @@ bool hti_carry_start_anew(ht_actor *self, const char *why)
     return finish(c, HTI_STAGE_RUNS);
 }
 
-/* The callbacks would get arguments that the failed restore has freed. */
-static void undo_restore(ht_actor *self)
-{
-    struct hti_inbox *in = hti_inbox_of(self);
-
-    hti_timer_end(self);
-    hti_watch_end(self);
-    hti_flight_end(self);
-    in->held = in->has_state = false;
-}
-
 /* terminate cannot run before that init, because it may free the arg. */
 ht_err hti_restore_run(ht_actor *self, void *letter)
 {
@@ -478,16 +466,15 @@ ht_err hti_restore_run(ht_actor *self, void *letter)
     ht_err err;
 
     (void)letter;
-    self->behavior = c->behavior;
+    hti_actor_replace_behavior(self, c->behavior);
     if (c->parcel == NULL) {
         return run_init(c);
     }
     err = run_restore(c);
     if (err != HT_OK && may_start_anew(c)) {
         report(c, "restore", ht_strerror(err));
-        undo_restore(self);
-        self->behavior = c->behavior;
-        self->state = arg;
+        hti_actor_undo_start(self, arg);
+        hti_actor_replace_behavior(self, c->behavior);
         return run_init(c);
     }
     if (err != HT_OK || !c->is_later) {

@@ -9,9 +9,10 @@
 #include <stdlib.h>
 
 #include "actor/event/fd_watch.h"
-#include "actor/event/timer.h"
 #include "actor/registry/guests.h"
+#include "actor/run/adjust.h"
 #include "actor/run/deliver.h"
+#include "actor/run/lifecycle.h"
 #include "actor/state/birth.h"
 #include "actor/supervise/deputy.h"
 #include "actor/trace/trace.h"
@@ -419,8 +420,8 @@ ht_err hti_save_move(ht_actor *self, void *letter)
 
     (void)letter;
     c->has_twin = true;
-    self->behavior = &moved;
-    self->busy = false;
+    hti_actor_replace_behavior(self, &moved);
+    hti_actor_set_busy(self, false);
     hti_deputy_tell_carried(self, c->heir);
     leave_groups(self);
     hti_watch_end(self);
@@ -440,13 +441,7 @@ static ht_err on_empty(ht_actor *self, void *letter)
     hti_carried_move(c, HTI_STAGE_GONE);
     pthread_mutex_unlock(&c->uplink->carriage.lock);
     hti_carried_name_callback(self, "(end)");
-    self->lifecycle = HTI_LIFECYCLE_ENDING;
-    terminate(self, &why);
-    self->lifecycle = HTI_LIFECYCLE_ALIVE;
-    hti_timer_end(self);
-    hti_watch_end(self);
-    hti_flight_end(self);
-    hti_answer_end(self, &why);
+    hti_actor_terminate_early(self, &why);
     /* A command must find only the successor by the actor's label. */
     (void)ht_set_label(self, why.text);
     return HT_OK;

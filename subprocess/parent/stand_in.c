@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "actor/mailbox/control.h"
+#include "actor/run/adjust.h"
 #include "actor/run/lifecycle.h"
 #include "actor/run/turn.h"
 #include "actor/send/put.h"
@@ -172,7 +173,7 @@ static ht_err on_inheritance(ht_actor *self, void *letter)
     struct hti_handover *handover = letter;
     struct hti_stand_in *s = self->state;
 
-    atomic_fetch_add(&self->load, handover->messages.load);
+    hti_actor_inherit_load(self, handover->messages.load);
     join(&handover->messages, &s->held);
     join(&s->held, &handover->messages);
     ht_letter_free(handover);
@@ -332,11 +333,7 @@ bool hti_stand_in_precede(struct hti_stand_in *s, uint64_t heir)
 
 void hti_stand_in_close(struct hti_stand_in *s)
 {
-    hti_spin_lock(&s->actor->life);
-    if (s->actor->pid == s->pid) {
-        s->actor->control |= HTI_CONTROL_DRAIN;
-    }
-    hti_spin_unlock(&s->actor->life);
+    hti_actor_refuse_messages(s->actor, s->pid);
 }
 
 /* ---- events ------------------------------------------------------------- */
@@ -516,7 +513,7 @@ static void born(ht_actor *self)
 
     s->actor = self;
     s->pid = self->self_pid;
-    self->service = s->service;
+    hti_actor_offer_service(self, s->service);
 }
 
 ht_err hti_stand_in_start(struct hti_lineage *lineage,

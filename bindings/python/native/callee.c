@@ -5,6 +5,7 @@
  *
  * For an entity, that letter has the answer, the new state, the posts and the
  * publications.  They are applied in one callback, and so stored together. */
+#include "actor/run/adjust.h"
 #include "bindings/python/native/pending.h"
 
 #include <hardtack/entity.h>
@@ -348,7 +349,7 @@ ht_err htpy_actor_init(ht_actor *self, const struct htpy_recipe *recipe)
     *actor = (struct htpy_actor){.bridge = service->bridge, .service = service};
     ht_set_state(self, actor);
     if (is_supervised(self)) {
-        self->traits |= HTI_TRAIT_EARLY;
+        hti_actor_mark_early_stop(self);
     }
     if (service->traps_exits) {
         ht_trap_exit(self, true);
