@@ -46,3 +46,20 @@ mkdir a/new && echo 'int fresh;' >a/new/new.c
 expect "the folder a/new has sources, but is missing"
 printf 'a/low a/high\nb\n' >mk/modules
 expect "line 1 of mk/modules has gained a module"
+
+# plant FILE STATEMENT: the statement uses a struct that only a/low may write.
+plant() {
+    echo 'closed thing a/low' >>mk/modules
+    printf 'struct thing {\n_Atomic int n; struct box *box;\n};\n' >a/low/low.h
+    echo 'typedef struct thing thing; struct box { thing *held; int n; }; thing *find(int);' >>a/low/low.h
+    printf '#include <stdatomic.h>\n#include "a/low/low.h"\nvoid planted(thing *t, struct box *b) { %s; }\n' "$2" >>"$1"
+}
+
+for write in 't->n = 1' 'b->held->n |= 1' 'find(1)->n++' '--t->n' 'atomic_store(&b->held->n, 1)'; do
+    plant a/high/high.c "$write"
+    expect "a/high/high.c:4 writes a field of thing"
+done
+plant a/low/low.c 't->n = 1'
+expect ""
+plant a/high/high.c 'b->n = t->n == atomic_load(&t->n); ++t->box->n; b->held = t /* t->n = 1 */'
+expect ""
