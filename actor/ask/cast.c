@@ -120,14 +120,9 @@ static HTI_AFTER_WAIT ht_err await_room(ht_node *node,
 static bool may_log(ht_node *node, ht_ref full, unsigned *ret_left_out)
 {
     const size_t count = sizeof(node->full_limits) / sizeof(*node->full_limits);
-    uint64_t now_ms = ht_now_ms(node);
-    bool may;
 
-    pthread_mutex_lock(&node->lock);
-    may = hti_log_allow(&node->full_limits[full.pid % count], now_ms, 1,
-                        ret_left_out);
-    pthread_mutex_unlock(&node->lock);
-    return may;
+    return hti_log_allow(&node->full_limits[full.pid % count], ht_now_ms(node),
+                         1, ret_left_out);
 }
 
 static HTI_AFTER_WAIT void log_timeout(ht_node *node,

@@ -75,18 +75,13 @@ void hti_rt_log_misfit(ht_node *node,
                        const char *text)
 {
     char name[HTI_NAME_BYTES_MAX + 1];
-    uint64_t now_ms = ht_now_ms(node);
     unsigned left_out;
-    bool allowed;
 
     if (level < node->log.level) {
         return;
     }
-    pthread_mutex_lock(&node->lock);
-    allowed =
-        hti_log_allow(&node->misfits, now_ms, MISFIT_LINES_MAX, &left_out);
-    pthread_mutex_unlock(&node->lock);
-    if (allowed) {
+    if (hti_log_allow(&node->misfits, ht_now_ms(node), MISFIT_LINES_MAX,
+                      &left_out)) {
         hti_log(&node->log, level, "HT-ERLANG-BADARG",
                 "actor=\"%s\" pid=%llu method=\"%s\" text=\"%s\" left_out=%u",
                 hti_directory_name(node->directory, actor.pid, name),

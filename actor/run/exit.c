@@ -252,10 +252,10 @@ static void log_unwatched(ht_actor *a, const char *text)
 
     pthread_mutex_lock(&node->lock);
     is_due = (a->flags & HTI_ACTOR_SYSTEM) == 0 && a->layer == NULL &&
-             !node->stopping && !is_watched(a) &&
-             hti_log_allow(&node->invalid_limit, now_ms, LINES_MAX, &left_out);
+             !node->stopping && !is_watched(a);
     pthread_mutex_unlock(&node->lock);
-    if (is_due) {
+    if (is_due &&
+        hti_log_allow(&node->invalid_limit, now_ms, LINES_MAX, &left_out)) {
         (void)hti_directory_name(node->directory, a->self_pid, name);
         hti_log(&node->log, HT_LOG_WARN, "HT-ACTOR-FAILED",
                 "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u",

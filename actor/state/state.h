@@ -443,12 +443,12 @@ struct hti_spans {
     struct hti_trace_config config;
     _Atomic uint64_t ids; /* made so far */
     _Atomic uint64_t queued_count, dropped, slow;
+    struct hti_log_limit log_limit;
 
     /* Guards the fields below.  No other lock is taken while it is held. */
     pthread_mutex_t lock;
     struct hti_span_list queued, kept;
     size_t kept_count;
-    struct hti_log_limit log_limit;
 };
 
 struct ht_node {
@@ -546,9 +546,9 @@ struct ht_node {
     _Atomic uint64_t number_next; /* of monitors and taps */
 
     pthread_mutex_t lock;
-    struct hti_log_limit invalid_limit;  /* (lock) see base/report/invalid.h */
-    struct hti_log_limit misfits;        /* (lock) see remote/erlang.h */
-    struct hti_log_limit full_limits[8]; /* (lock) see ask/cast.c */
+    struct hti_log_limit invalid_limit;  /* see base/report/invalid.h */
+    struct hti_log_limit misfits;        /* see remote/erlang.h */
+    struct hti_log_limit full_limits[8]; /* see ask/cast.c */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;

@@ -94,14 +94,10 @@ static void log_slow(struct hti_spans *spans, const ht_span *span)
 {
     char id[2 * sizeof span->context.trace_id + 1], ref[2 * HTI_NAME_BYTES_MAX];
     unsigned left_out;
-    bool allowed;
 
     spans->slow++;
-    pthread_mutex_lock(&spans->lock);
-    allowed = hti_log_allow(&spans->log_limit, ht_now_ms(span->node),
-                            SLOW_LINES_MAX, &left_out);
-    pthread_mutex_unlock(&spans->lock);
-    if (!allowed) {
+    if (!hti_log_allow(&spans->log_limit, ht_now_ms(span->node), SLOW_LINES_MAX,
+                       &left_out)) {
         return;
     }
     sodium_bin2hex(id, sizeof id, span->context.trace_id, sizeof id / 2);

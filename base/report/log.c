@@ -231,19 +231,24 @@ bool hti_log_allow(struct hti_log_limit *limit,
                    unsigned *ret_suppressed)
 {
     unsigned suppressed = 0;
+    bool allowed;
 
+    hti_spin_lock(&limit->lock);
+    /* Another thread may have begun the period after this one read now_ms. */
     if (limit->count == 0 ||
-        now_ms - limit->period_start_ms >= HTI_LOG_PERIOD_MS) {
+        now_ms >= limit->period_start_ms + HTI_LOG_PERIOD_MS) {
         suppressed = limit->suppressed;
         limit->period_start_ms = now_ms;
         limit->count = 0;
         limit->suppressed = 0;
     }
-    if (limit->count >= burst) {
+    allowed = limit->count < burst;
+    if (allowed) {
+        limit->count++;
+        *ret_suppressed = suppressed;
+    } else {
         limit->suppressed++;
-        return false;
     }
-    limit->count++;
-    *ret_suppressed = suppressed;
-    return true;
+    hti_spin_unlock(&limit->lock);
+    return allowed;
 }

@@ -18,6 +18,8 @@
 #include <hardtack/node.h>
 #include <stdarg.h>
 
+#include "base/os/spin.h"
+
 struct hti_log {
     ht_log_fn fn; /* never NULL */
     void *arg;
@@ -61,12 +63,14 @@ const char *hti_quote(char *buf, size_t buf_len, const void *s, size_t len);
 
 /* Limits a log line that a peer can cause: at most burst lines (1 or more) in
  * HTI_LOG_PERIOD_MS.  The first line of a new period says how many were left
- * out. */
+ * out.  A limit starts as zeros, and has its own lock, so threads may share it.
+ */
 #define HTI_LOG_PERIOD_MS 1000
 struct hti_log_limit {
     uint64_t period_start_ms;
     unsigned count;
     unsigned suppressed;
+    struct hti_spin lock;
 };
 bool hti_log_allow(struct hti_log_limit *limit,
                    uint64_t now_ms,

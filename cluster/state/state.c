@@ -39,15 +39,10 @@ void hti_cluster_log_limited(struct hti_cluster *c,
                              const char *format,
                              ...)
 {
-    uint64_t now_ms = ht_now_ms(c->node);
     unsigned suppressed = 0;
     va_list args;
-    bool allowed;
 
-    pthread_mutex_lock(&c->lock);
-    allowed = hti_log_allow(limit, now_ms, LOG_BURST, &suppressed);
-    hti_cluster_unlock(c);
-    if (allowed) {
+    if (hti_log_allow(limit, ht_now_ms(c->node), LOG_BURST, &suppressed)) {
         va_start(args, format);
         hti_log_left_out(hti_rt_log(c->node), level, id, suppressed, format,
                          args);

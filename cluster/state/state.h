@@ -430,7 +430,7 @@ struct hti_cluster {
 void hti_cluster_unlock(struct hti_cluster *c);
 uint64_t hti_cluster_random(struct hti_cluster *c);
 /* Logs a line unless the rate limit forbids it.  The next line that is logged
- * says how many were left out.  Takes the cluster's lock. */
+ * says how many were left out.  The caller must not hold the cluster's lock. */
 void hti_cluster_log_limited(struct hti_cluster *c,
                              struct hti_log_limit *limit,
                              ht_log_level level,

@@ -104,13 +104,9 @@ void hti_server_log_limited(struct hti_server *server,
 {
     unsigned suppressed = 0;
     va_list args;
-    bool allowed;
 
-    pthread_mutex_lock(&server->lock);
-    allowed =
-        hti_log_allow(limit, ht_now_ms(server->node), LOG_BURST, &suppressed);
-    pthread_mutex_unlock(&server->lock);
-    if (!allowed) {
+    if (!hti_log_allow(limit, ht_now_ms(server->node), LOG_BURST,
+                       &suppressed)) {
         return;
     }
     va_start(args, format);

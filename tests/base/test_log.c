@@ -172,6 +172,16 @@ TEST(test_a_flood_is_counted_not_written)
     assert_int_equal(suppressed, 0);
 }
 
+/* Threads read the clock before they take the lock of a limit. */
+TEST(test_an_earlier_time_begins_no_period)
+{
+    struct hti_log_limit limit = {0};
+    unsigned suppressed;
+
+    CHECK(hti_log_allow(&limit, 5, 1, &suppressed));
+    CHECK(!hti_log_allow(&limit, 4, 1, &suppressed));
+}
+
 /* A program without a log function, whose stderr nobody reads. */
 TEST(test_a_full_stderr_stops_nobody)
 {
