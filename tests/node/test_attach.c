@@ -235,6 +235,37 @@ TEST(test_a_kill_ends_the_actor_while_its_thread_is_busy)
     CHECK(ht_ref_equal(ht_self(me), ref));
 }
 
+static ht_ref linked_actor(void)
+{
+    static const ht_behavior idle = {0};
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &ref));
+    CHECK_OK(ht_link(me, ref));
+    return ref;
+}
+
+static void ignore_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+static bool can_call(ht_ref to)
+{
+    return ht_call_async(me, to, "Ask", NULL, 0, PATIENCE_MS, ignore_reply,
+                         NULL, NULL) != HT_EINVAL;
+}
+
+TEST(test_a_link_ends_a_thread_that_only_makes_calls)
+{
+    ht_ref callee = linked_actor();
+
+    CHECK(can_call(callee));
+    CHECK_OK(ht_kill(node, linked_actor()));
+    WAIT_FOR(!can_call(callee));
+    CHECK(!ht_is_alive(node, ht_self(me)));
+}
+
 TEST(test_a_drain_lets_the_thread_answer_its_last_call)
 {
     pthread_t caller;
