@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stream.c - implements the reading end of a stream, which is a call that an
- * actor answers with many messages.  The writing end is in call/cancel.c.
+ * actor answers with many messages.  The writing end is in stream_write.c.
  *
  * A proxy, a short-lived actor that works for the caller, buffers the messages
  * until the program reads them.  If the call was forwarded, it buffers them

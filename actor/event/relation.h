@@ -73,8 +73,8 @@ struct hti_relation {
      * the link was made by a peer that may not stop the local actor, and after
      * hti_relation_own_silently(). */
     bool one_way;
-    /* The watcher of this link has not ended until the target has: see exit.c.
-     */
+    /* The watcher of this link has not ended until the target has: see
+     * run/exit.c. */
     bool owns;
     /* This monitor was made when its target was ending already.  It reports
      * HT_EXIT_NOPROC, but not before that end is complete. */

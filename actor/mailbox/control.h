@@ -12,6 +12,7 @@
 /* The reason with which actors end when their node or process stops.  Deputies
  * of every release recognise it. */
 #define HTI_NODE_STOPS "node is stopping"
+
 /* Returns the HTI_CONTROL_* bit that a request to end with this kind needs. */
 static inline uint32_t hti_control_of(ht_exit_kind kind)
 {
@@ -34,7 +35,8 @@ ht_err hti_actor_control_here(ht_node *node,
                               ht_exit_kind kind,
                               const char *text);
 
-/* Returns NULL if the text is empty or memory is short. */
+/* Copies the text of a reason, which the caller frees with hti_free().  Returns
+ * NULL if the text is empty or memory is short. */
 char *hti_exit_text_copy(const char *text);
 
 #endif /* HTI_ACTOR_MAILBOX_CONTROL_H */

@@ -2,10 +2,10 @@
 /* call.c - makes calls, which are requests to an actor that expect an answer.
  * The answer goes to a callback, or the caller waits for it.
  *
- * The record that tracks a call (flight.c) is created before the message is
- * sent, so even the fastest answer finds it.  Only the thread that claims the
- * record, with an atomic operation, may end the call.  If sending fails, the
- * caller claims the record and returns the error.  If the callee's node has
+ * The record that tracks a call (call/flight.c) is created before the message
+ * is sent, so even the fastest answer finds it.  Only the thread that claims
+ * the record, with an atomic operation, may end the call.  If sending fails,
+ * the caller claims the record and returns the error.  If the callee's node has
  * just gone down, the code that handles that event may have claimed it first.
  * The error then arrives as the answer of the call instead. */
 #include "actor/run/call.h"

@@ -23,7 +23,7 @@ ht_err hti_call_wait(ht_node *node,
                      uint32_t timeout_ms,
                      const struct hti_how *how,
                      ht_reply *ret_reply);
-/* Put a call into the mailbox of view's target here.  Fails as ht_cast(). */
+/* Puts a call into the mailbox of view's target here.  Fails as ht_cast(). */
 ht_err hti_call_post(ht_node *node,
                      const struct hti_view *view,
                      const struct hti_msg_call *call);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* inbox_turn.c - runs the turns (time slices) of an actor that has an inbox.
  * An inbox is a set of extra lists with which an actor can handle messages out
- * of order, for example because its callbacks wait (inbox.h).
+ * of order, for example because its callbacks wait (mailbox/inbox.h).
  *
  * A callback that waits is suspended, and resumes in a later turn, perhaps on
  * another thread.  So the callback's own stack cannot keep track of the current

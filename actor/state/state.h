@@ -313,105 +313,117 @@ LIST_HEAD(hti_flight_list, hti_flight);
 
 /* The slot of an actor.  Its fields are grouped into three cache lines or more
  * by who writes them, so that senders and the runner on different cores slow
- * each other down as little as possible. */
+ * each other down as little as possible.
+ *
+ * The brackets name the module that owns a field, and then any other that may
+ * write it.  Beside those, slot.c initialises a new slot, and the module run
+ * may write every field, because it starts, runs and ends the actor.  Code
+ * above run writes none.  The marks in parentheses are about threads. */
 struct ht_actor {
     /* ---- read by senders, seldom written ---- */
-    _Alignas(64) _Atomic uint64_t pid; /* 0: takes no messages */
-    _Atomic uint32_t messages_max;
-    _Atomic uint32_t bytes_max;
-    _Atomic uint32_t flags;   /* HTI_ACTOR_*; written under life */
-    _Atomic uint32_t control; /* HTI_CONTROL_*; written under life */
-    _Atomic uint8_t home;
-    _Atomic uint8_t slow; /* not 0: see sched/slice.h; the runner writes it */
-    bool urgent;          /* It keeps the node alive: see sched/run_queue.h. */
-    _Atomic bool pinned;  /* runs on its home scheduler only */
+    _Alignas(64) _Atomic uint64_t pid; /* [run] 0: takes no messages */
+    _Atomic uint32_t messages_max;     /* [run] */
+    _Atomic uint32_t bytes_max;        /* [run] */
+    _Atomic uint32_t flags; /* [state] HTI_ACTOR_*; written under life */
+    /* HTI_CONTROL_*; written under life */
+    _Atomic uint32_t control; /* [mailbox, inspect] */
+    _Atomic uint8_t home;     /* [sched] */
+    /* not 0: see sched/slice.h; the runner writes it */
+    _Atomic uint8_t slow; /* [sched] */
+    bool urgent; /* [run] It keeps the node alive: see sched/run_queue.h. */
+    _Atomic bool pinned; /* [event] runs on its home scheduler only */
     /* A settled actor is pinned until it ends, because it was spawned with
      * ht_actor_spec.scheduler. */
-    bool settled;
+    bool settled; /* [run] */
     /* Somebody waits for room in the mailbox: see ht_notify_writable(). */
-    _Atomic bool waiters;
-    uint8_t affinity;       /* enum hti_affinity; (run), or whoever queues it */
-    _Atomic uint8_t traits; /* HTI_TRAIT_* */
-    ht_node *node;
-    uint32_t index;
-    uint32_t generation;         /* (run) */
-    ht_layer *layer;             /* (run) */
-    const ht_behavior *behavior; /* (run) */
+    _Atomic bool waiters; /* [event] */
+    /* enum hti_affinity; (run), or whoever queues it */
+    uint8_t affinity;            /* [sched] */
+    _Atomic uint8_t traits;      /* [event] HTI_TRAIT_* */
+    ht_node *node;               /* [state] */
+    uint32_t index;              /* [state] */
+    uint32_t generation;         /* [state] (run) */
+    ht_layer *layer;             /* [run] (run) */
+    const ht_behavior *behavior; /* [run] (run) */
 
     /* ---- written by senders ---- */
     /* load and news belong to the slot, and are not reset for its next
      * actor. */
-    _Alignas(64) _Atomic uint64_t load; /* HTI_LOAD_* */
-    _Atomic uint64_t dropped;           /* HTI_DROPS_* */
-    _Atomic unsigned run_state;
-    _Atomic uint32_t news;            /* queued events of groups and nodes */
-    STAILQ_ENTRY(ht_actor) run_entry; /* the run queue's lock */
+    _Alignas(64) _Atomic uint64_t load; /* [mailbox, send] HTI_LOAD_* */
+    _Atomic uint64_t dropped;           /* [event] HTI_DROPS_* */
+    _Atomic unsigned run_state;         /* [sched, state] */
+    /* queued events of groups and nodes */
+    _Atomic uint32_t news;            /* [registry, mailbox] */
+    STAILQ_ENTRY(ht_actor) run_entry; /* [sched] the run queue's lock */
     /* The value of hti_sched.stayed when the actor was queued.  The run queue's
      * lock guards it. */
-    uint32_t run_ticket;
-    bool busy; /* (run) see hti_actor_set_busy() */
+    uint32_t run_ticket; /* [sched] */
+    bool busy;           /* [run] (run) see hti_actor_set_busy() */
     /* (lock) An actor of another node or process has linked itself to it. */
-    bool was_linked;
-    struct hti_spin life; /* An actor cannot end while this is held. */
-    _Atomic bool tied;    /* see hti_actor_tie() */
+    bool was_linked;      /* [run] */
+    struct hti_spin life; /* [state] An actor cannot end while this is held. */
+    _Atomic bool tied;    /* [state, event] see hti_actor_tie() */
     union {
-        char *stop_text; /* (life) while pid is set */
+        char *stop_text; /* [mailbox] (life) while pid is set */
         /* (life) While pid is 0: the pid of the actor that is ending, or 0. */
-        uint64_t ending_pid;
+        uint64_t ending_pid; /* [run] */
     };
-    struct hti_relation_list relations; /* (lock) */
+    struct hti_relation_list relations; /* [event] (lock) */
     /* Senders write the head of the mailbox.  Its stub is the first field of
      * the runner's cache line. */
-    struct hti_mpsc mailbox;
+    struct hti_mpsc mailbox; /* [mailbox] */
 
     /* ---- (run) ---- */
-    uint64_t self_pid; /* 0: no actor */
-    enum hti_lifecycle lifecycle;
-    bool trap_exit;
-    bool has_inbox; /* the actor uses the slot's inbox */
-    uint8_t role;   /* enum hti_role */
+    uint64_t self_pid;            /* [run] 0: no actor */
+    enum hti_lifecycle lifecycle; /* [run] */
+    bool trap_exit;               /* [run] */
+    bool has_inbox; /* [mailbox] the actor uses the slot's inbox */
+    uint8_t role;   /* [run] enum hti_role */
     /* In a subprocess: what the parent knows of the actor.  It is 0 at first,
      * and belongs to the hooks of kin.h. */
-    _Atomic uint8_t exposure;
-    uint64_t taken; /* popped, but not yet subtracted from load */
+    _Atomic uint8_t exposure; /* [run] */
+    uint64_t taken; /* [run] popped, but not yet subtracted from load */
     /* When taken has one of these bits, it is subtracted at once. */
-    uint64_t taken_due;
-    void *state;
-    _Atomic uint64_t handled; /* written by the runner only */
-    const ht_msg *served;     /* the message being handled, or NULL */
+    uint64_t taken_due;       /* [run] */
+    void *state;              /* [run, event] */
+    _Atomic uint64_t handled; /* [run] written by the runner only */
+    const ht_msg *served; /* [call, send] the message being handled, or NULL */
     /* A cast uses nothing from here on, which begins another cache line. */
     union {
-        struct hti_spawn_wait *spawn_wait; /* only before init */
-        struct hti_kind_birth *birth;      /* see state/birth.h; may be NULL */
+        struct hti_spawn_wait *spawn_wait; /* [run] only before init */
+        struct hti_kind_birth *birth; /* [run] see state/birth.h; may be NULL */
     };
-    uint64_t parent; /* the pid that it was linked to by its spawn, or 0 */
-    _Atomic(const struct ProtobufCService *) service; /* behavior's */
-    struct hti_flight_list flights;
-    struct hti_timer_place *timers;
-    uint32_t timers_cap, timers_used;
-    uint32_t timers_free;   /* index of the first free one */
-    ht_exit_kind stop_kind; /* (life) */
-    struct hti_watch *watches;
-    struct hti_answer *answers; /* open calls */
-    uint32_t answers_cap;
+    /* the pid that it was linked to by its spawn, or 0 */
+    uint64_t parent;                                  /* [run] */
+    _Atomic(const struct ProtobufCService *) service; /* [run] behavior's */
+    struct hti_flight_list flights;                   /* [call] */
+    struct hti_timer_place *timers;                   /* [event] */
+    uint32_t timers_cap, timers_used;                 /* [event] */
+    uint32_t timers_free;       /* [event] index of the first free one */
+    ht_exit_kind stop_kind;     /* [mailbox] (life) */
+    struct hti_watch *watches;  /* [event] */
+    struct hti_answer *answers; /* [call] open calls */
+    uint32_t answers_cap;       /* [call] */
     /* The index of the first free entry of answers.  While there is no table,
      * it counts the calls so far. */
-    uint32_t answers_free;
-    _Atomic uint32_t answers_open;
-    uint32_t sender;                /* see hti_rt_sender() and ht_send_as() */
-    struct hti_deadline *deadlines; /* of the open calls: the root of a heap */
+    uint32_t answers_free;         /* [call] */
+    _Atomic uint32_t answers_open; /* [call] */
+    uint32_t sender; /* [event] see hti_rt_sender() and ht_send_as() */
+    /* of the open calls: the root of a heap */
+    struct hti_deadline *deadlines; /* [call] */
     /* A timer that fires no later than the first of those deadlines, or
      * NULL. */
-    struct hti_timer *expiry;
-    _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
+    struct hti_timer *expiry;          /* [call] */
+    _Atomic(struct hti_inbox *) inbox; /* [mailbox] NULL: none was needed yet */
     union {
-        ht_actor *next_free; /* while the slot is free */
+        ht_actor *next_free; /* [state] while the slot is free */
         /* While the actor has a layer: see ht_layer_set_label().  The runner
          * writes it and `layer` under life. */
-        const char *label;
+        const char *label; /* [run] */
     };
-    uint32_t jobs;    /* jobs of ht_block() whose done has not run */
-    uint32_t serving; /* index + 1 of the open call whose handler runs, or 0 */
+    uint32_t jobs; /* [run] jobs of ht_block() whose done has not run */
+    /* index + 1 of the open call whose handler runs, or 0 */
+    uint32_t serving; /* [call, event] */
 };
 _Static_assert(sizeof(struct ht_actor) <= 320, "an idle actor has grown");
 _Static_assert((offsetof(struct ht_actor, mailbox) +
