@@ -107,6 +107,8 @@ void hti_attachment_leave(struct hti_attachment *at)
     }
     hti_tell_waiting_senders(a);
     pthread_mutex_lock(&at->lock);
+    /* Only the other kinds of items are worth waking a scheduler for. */
+    hti_inbox_see_plain(a);
     hti_attachment_refresh(at, a);
     at->outer.trace = trace;
     at->outer.user = hti_thread.user;

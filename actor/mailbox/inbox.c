@@ -138,6 +138,23 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *a,
     return leave_with(a, NULL);
 }
 
+void hti_inbox_see_plain(ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_enter(a);
+
+    for (int i = 0; i < AHEAD_MAX; i++) {
+        struct hti_items *unseen = oldest(a, in, HTI_UNSEEN);
+        const struct hti_item *item = unseen->first;
+
+        if (item == NULL || item->pid != a->self_pid ||
+            (item->kind != HTI_ITEM_MESSAGE && item->kind != HTI_ITEM_REPLY)) {
+            break;
+        }
+        hti_items_append(&in->lists[HTI_SEEN], hti_items_shift(unseen));
+    }
+    hti_inbox_leave(in);
+}
+
 void hti_inbox_look_again(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_enter(a);

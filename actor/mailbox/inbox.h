@@ -210,6 +210,9 @@ ht_msg *hti_inbox_take_if_message(ht_actor *actor);
 struct hti_item *hti_inbox_look_ahead(ht_actor *actor,
                                       bool (*is_urgent)(const ht_actor *actor,
                                                         struct hti_item *item));
+/* Moves new messages and replies to HTI_SEEN, because a wait never finds them
+ * urgent.  It stops at the first other item, which stays new. */
+void hti_inbox_see_plain(ht_actor *actor);
 /* Has hti_inbox_look_ahead() visit the items again that it has passed. */
 void hti_inbox_look_again(ht_actor *actor);
 /* Returns whether there are items that the actor has not seen. */
