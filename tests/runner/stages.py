@@ -49,6 +49,7 @@ STAGES = {
     "tests/javascript/*": "ci",
     "tests/storage/test_postgres*": "ci",
     "tests/view/test_metrics_text.c::test_promtool_takes_them": "ci",
+    "tests/raft/test_failed_calls.c::*": "ci",
     "tests/erlang/*": "ci",
     "tests/browser/run.sh::one_page": "ci",
     "tests/browser/*": "release",
