@@ -18,7 +18,7 @@ def output(*command):
 
 @functools.cache
 def collected(*choice):
-    lines = output(sys.executable, "-m", "pytest", "--no-build", "--build=" + build_name(), "--collect-only", "-q", "-p", "no:cacheprovider",
+    lines = output(sys.executable, "-m", "pytest", "--no-build", "--build=" + build_name(), "--collect-only", "-q",
                    "--junitxml=/dev/null", *choice).splitlines()
     return {line for line in lines if re.match(r"\S+::", line)}
 
