@@ -31,7 +31,6 @@ static void compute(void)
 static ht_err slow_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     const char *variant = ht_msg_variant(msg);
-    uint64_t *waiting;
     ht_timer_id timer;
 
     if (variant[0] == 'B') {
@@ -44,21 +43,15 @@ static ht_err slow_handle(ht_actor *self, const ht_msg *msg, ht_call call)
         ht_bytes args = ht_msg_args(msg);
         return ht_reply_ok(self, call, args.data, args.len);
     }
-    waiting = malloc(sizeof(*waiting));
-    if (waiting == NULL) {
-        return HT_ENOMEM;
-    }
-    *waiting = call.id;
-    return ht_timer_start(self, delay_ms, 0, waiting, &timer);
+    return ht_timer_start(self, delay_ms, 0, (void *)(uintptr_t)call.id,
+                          &timer);
 }
 
 static ht_err slow_on_event(ht_actor *self, const ht_event *event)
 {
     if (event->kind == HT_EVENT_TIMER) {
-        uint64_t *waiting = event->u.timer.arg;
-        ht_call call = {*waiting};
+        ht_call call = {(uintptr_t)event->u.timer.arg};
 
-        free(waiting);
         (void)ht_reply_ok(self, call, "done", 4);
     }
     return HT_OK;
