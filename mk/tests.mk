@@ -53,24 +53,24 @@ check: ## tests: everything that a change must pass, short of the long suites
 	$(Q)scripts/lint slow
 	$(Q)$(MAKE) --no-print-directory asan tsan
 
-# With GOAL=tests, these two only build.
+# With GOAL=tests, these two only build.  CHOSEN has other arguments for pytest.
 # They do not optimise, which saves more in compiling than it costs in running.  One uses clang, and so also shows its warnings.
 GOAL ?=
 ASAN = BUILD=build/asan CC=clang CXX=clang++ CFLAGS="-O0 -g1" LDFLAGS="-shared-libasan -Wl,-rpath,$(dir $(ASAN_RUNTIME))" \
        SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
 TSAN = BUILD=build/tsan CFLAGS="-O0 -g1" SAN=-fsanitize=thread
-SANITIZED = $(PYTEST) -m sanitized --ignore=tests/python
+CHOSEN ?= -m sanitized --ignore=tests/python
 
 asan: BUILD = build/asan
 asan: setup-all ## tests: the tests under the address, leak and undefined-behaviour sanitizers
 	$(BUILD_GOALS) $(ASAN) $(or $(GOAL),tests)
-	$(if $(GOAL),,$(Q)$(SANITIZED))
+	$(if $(GOAL),,$(Q)$(PYTEST) $(CHOSEN))
 	$(if $(GOAL),,$(Q)$(PYTHON_WITH_ASAN))
 
 tsan: BUILD = build/tsan
 tsan: setup-all ## tests: the tests under the thread sanitizer
 	$(BUILD_GOALS) $(TSAN) $(or $(GOAL),tests)
-	$(if $(GOAL),,$(Q)$(SANITIZED))
+	$(if $(GOAL),,$(Q)$(PYTEST) $(CHOSEN))
 
 setup-all:
 	$(Q)scripts/setup --all

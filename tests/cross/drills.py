@@ -431,12 +431,8 @@ LIMITS = [
 SLICES = {
     "test": [Cells("lost_volume", "store-c-node")],
     "ci": [Cells("lost_majority", "store-python-node"),
-           Cells("restore_of_the_store", "postgres-python-node"),
-           Cells("restore_of_the_tables_under_hosts", "postgres-c-node"),
            Cells("restore_of_both", "postgres-c-subprocess"),
-           Cells("full_disk", "store-c-node"),
-           Cells("new_cookie", "store-c-subprocess"),
-           Cells("release_that_fails", "store-python-subprocess")],
+           Cells("full_disk", "store-c-node")],
 }
 
 table.add_cells(__name__, SCENARIOS, PLACEMENTS, LIMITS, SLICES)

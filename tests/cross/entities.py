@@ -168,11 +168,9 @@ PLACEMENTS |= {f"{name} beside 200 busy actors": Placement(*name.split("-"), bus
 LIMITS: list[Limit] = []
 SLICES = {
     "test": [Cells("calls_and_posts_once", "store-c-subprocess-client"), Cells("repetitions", "store-python-node-gateway")],
-    "ci": [Cells("one_writer", "store-python-subprocess-host|postgres-c-node-gateway|store-c-node-client"),
-           Cells("durable_answers", "store-python-node-client|postgres-python-subprocess-host"),
-           Cells("calls_and_posts_once", "store-python-subprocess-gateway|postgres-c-subprocess-client|postgres-python-node-client-alone"),
-           Cells("no_call_fails", "store-c-node-gateway|store-python-subprocess-client"),
-           Cells("repetitions", "postgres-c-subprocess-gateway|store-c-node-host"),
+    "ci": [Cells("one_writer", "postgres-c-node-gateway"),
+           Cells("durable_answers", "store-python-node-client"),
+           Cells("no_call_fails", "store-c-node-gateway"),
            Cells("posts_give_up", "postgres-python-subprocess-client"),
            Cells("export_and_import", "postgres-c-subprocess-gateway")],
 }

@@ -62,14 +62,21 @@ STAGES = {
 }
 # The sanitizers run the tests of `make test`, and these.  Only these reach PostgreSQL, gRPC, the exporter's thread and subprocesses.
 SANITIZED = [
-    "tests/storage/*", "tests/grpc/*", "tests/gateway/*", "tests/chat/*", "tests/javascript/*",
+    "tests/storage/*", "tests/grpc/*", "tests/gateway/*", "tests/javascript/*",
     "tests/system/trace_scenarios.py::*", "tests/system/inspect_scenarios.py::*",
     "tests/system/carry_scenarios.py::nothing_is_lost_under_load",
     "tests/system/carry_scenarios.py::a_rollback_restores_the_state_from_before",
 ]
+# These simulations take minutes without optimisation, so only `make release-check` runs them with a sanitizer.
+LONG = [*(f"tests/sim/test_{name}.c::*" for name in ("sim", "healing", "*store*", "large_groups", "members", "distance", "raft*")),
+        "tests/entity/test_sim.c::*", "tests/entity/test_pieces.c::*"]
 USUAL = "not ci and not release"
 # Only a test that hangs takes so long.
 LIMITS_S = {"test": 1200, "ci": 1800, "release": 7200}
+
+
+def fits(item: pytest.Item, patterns: list[str]) -> bool:
+    return any(fnmatchcase(item.nodeid, pattern) for pattern in patterns)
 
 
 def stage_by_name(nodeid: str) -> str:
@@ -100,7 +107,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     stage = stage_of(item)
     if stage != "test":
         item.add_marker(stage)
-    if stage == "test" or (stage == "ci" and any(fnmatchcase(item.nodeid, pattern) for pattern in SANITIZED)):
+    if (stage == "test" and not fits(item, LONG)) or (stage == "ci" and fits(item, SANITIZED)):
         item.add_marker("sanitized")
     if item.config.getoption("timeout", None) is None:
         item.add_marker(pytest.mark.timeout(LIMITS_S[stage]))

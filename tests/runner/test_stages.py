@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 from harness import ROOT
 
 from runner.build import build_name
-from runner.stages import SANITIZED, STAGES
+from runner.stages import LONG, SANITIZED, STAGES
 
 
 def output(*command):
@@ -44,4 +44,4 @@ class TestStages:
         assert files - {test.partition("::")[0] for test in everything()} == set()
 
     def test_each_pattern_fits_a_test(self):
-        assert [pattern for pattern in [*STAGES, *SANITIZED] if not any(fnmatchcase(test, pattern) for test in everything())] == []
+        assert [pattern for pattern in [*STAGES, *SANITIZED, *LONG] if not any(fnmatchcase(test, pattern) for test in everything())] == []
