@@ -65,9 +65,11 @@ debian13: ## releasing: `make demo` and `make test` in a fresh Debian 13 (needs 
 arm64: ## releasing: cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 (needs root and debootstrap)
 	$(Q)scripts/in-debian bookworm+arm64 make demo tour stacks CROSS=aarch64-linux-gnu-
 
-newest: ## releasing: build and test with the newest libraries of conda-forge (needs micromamba)
+newest: ## releasing: build and test with the newest libraries of conda-forge, and with its newest OpenSSL alone (needs micromamba)
 	$(Q)scripts/with-newest $(MAKE) --no-print-directory test BUILD=build/newest
 	$(Q)scripts/with-newest scripts/pytest --build=build/newest -n $(JOBS) -m ci $(addprefix tests/,storage gateway grpc python)
+	$(Q)scripts/with-newest --openssl scripts/build BUILD=build/newest-openssl CFLAGS=-O0 build/newest-openssl/libhardtack.so.$(VERSION)
+	$(Q)scripts/with-newest --openssl scripts/pytest --build=build/newest-openssl $(patsubst %,tests/node/test_%.c,tls revoke start)
 
 bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(BUILD_GOALS) tests $(BENCH_BINS)
