@@ -82,6 +82,7 @@ bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(Q)bench/run-servers --build $(BUILD)
 	$(Q)bench/run-erlang --build $(BUILD)
 	$(Q)bench/run-overload --build $(BUILD)
+	$(Q)bench/run-shapes --build $(BUILD)
 	$(Q)bench/run-subprocess --build $(BUILD)
 	$(Q)bench/run-grpc --build $(BUILD)
 
