@@ -5,11 +5,16 @@
  * Each fragment carries a lane number, which says which unfinished message it
  * belongs to.  The fragments of one message arrive in order, and those of
  * different messages may be interleaved.  The first fragment gives the total
- * size, but memory is allocated only as bytes arrive.  These limits apply:
+ * size.  Only an authenticated peer gets here.  These limits apply:
  *
  * - One message may have as many bytes as the setting message_max says.
  * - All unfinished messages together may have twice as many bytes.
- * - At most HTI_LANES_MAX messages may be unfinished. */
+ * - At most HTI_LANES_MAX messages may be unfinished.
+ *
+ * A message gets one buffer of its whole size, because each step of growth
+ * would copy it and touch new pages.  But a sender may begin more messages than
+ * the limit has room for, if it finishes some before the others are far.  The
+ * buffers of those grow as their bytes arrive. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -67,8 +72,19 @@ static struct lane *free_lane(struct hti_reassembly *r)
     return NULL;
 }
 
-/* Makes room for need bytes of the total, by doubling. */
-static bool lane_reserve(struct lane *lane, size_t need)
+static uint64_t announced_bytes(const struct hti_reassembly *r)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < HTI_LANES_MAX; i++) {
+        bytes += r->lanes[i].total;
+    }
+    return bytes;
+}
+
+/* Makes room for at least need bytes of the total. */
+static bool
+lane_reserve(const struct hti_session *s, struct lane *lane, size_t need)
 {
     size_t cap = lane->buf == NULL ? FIRST_CAP : lane->buf->cap;
     struct hti_buf *bigger;
@@ -79,7 +95,8 @@ static bool lane_reserve(struct lane *lane, size_t need)
     while (cap < need) {
         cap *= 2;
     }
-    if (cap > lane->total) {
+    if (cap > lane->total ||
+        announced_bytes(s->reassembly) <= 2 * s->message_max) {
         cap = (size_t)lane->total;
     }
     bigger = hti_buf_new(cap);
@@ -142,7 +159,7 @@ static ht_err add_piece(struct hti_session *s, struct lane *lane, ht_bytes data)
                                 "over %" PRIu64 " bytes of unfinished messages",
                                 2 * s->message_max);
     }
-    if (!lane_reserve(lane, lane->have + data.len)) {
+    if (!lane_reserve(s, lane, lane->have + data.len)) {
         return hti_session_fail(s, HT_ENOMEM,
                                 "no memory for a message of %" PRIu64 " bytes",
                                 lane->total);

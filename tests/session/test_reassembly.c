@@ -271,6 +271,30 @@ TEST(test_unfinished_bytes_are_bounded)
     side_fini(&b);
 }
 
+/* The third message gets no whole buffer until the first is finished. */
+TEST(test_more_may_be_announced_than_the_limit_has_room_for)
+{
+    struct big big[3];
+    struct side a, b;
+
+    side_init(&a, true, ring_one("cookie"));
+    side_init(&b, false, ring_one("cookie"));
+    a.config.message_max = 2000000;
+    meet(&a, &b, 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        big_init(&big[i], i, 1900000);
+        CHECK_OK(big_feed(&a, &big[i], 200000));
+        CHECK_OK(big_feed(&a, &big[i], 200000));
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        CHECK_OK(big_feed(&a, &big[i], SIZE_MAX));
+        CHECK(a.messages == i + 1 && a.last_what_sum == big[i].sum);
+        big_fini(&big[i]);
+    }
+    side_fini(&a);
+    side_fini(&b);
+}
+
 TEST(test_fragment_of_a_fragment)
 {
     uint8_t piece[HTI_FRAGMENT_HEAD_MAX + 4];
