@@ -28,6 +28,7 @@ struct entry {
     struct slice {
         uint64_t number, restarts;
     } slices[SLICES];
+    char *failed; /* the id of the child that has failed last, or NULL */
 };
 
 struct hti_health {
@@ -148,6 +149,7 @@ void hti_health_leave(const ht_actor *self)
 
     if (entry != NULL) {
         HASH_DEL(health->supervisors, entry);
+        free(entry->failed);
     }
     unlock(health);
     free(entry);
@@ -166,6 +168,9 @@ bool hti_supervisor_health(ht_node *node,
             .restarts = entry->counts.restarts,
             .waiting = entry->counts.children[HTI_CHILD_WAITS],
             .held = entry->counts.children[HTI_CHILD_HELD]};
+        (void)hti_utf8_copy(ret_health->failed, sizeof(ret_health->failed),
+                            entry->failed != NULL ? entry->failed : "",
+                            SIZE_MAX);
         for (size_t i = 0; i < SLICES; i++) {
             if (entry->slices[i].number + SLICES > slice) {
                 ret_health->recent_restarts += entry->slices[i].restarts;
@@ -309,7 +314,9 @@ void hti_child_set_error(struct hti_child_health *child,
     unlock(health);
 }
 
-void hti_child_count_restart(struct hti_child_health *child, bool has_failed)
+void hti_child_count_restart(struct hti_child_health *child,
+                             const char *id,
+                             bool has_failed)
 {
     uint64_t number = ht_now_ms(child->node) / SLICE_MS;
     struct hti_health *health = lock(child->node);
@@ -323,7 +330,11 @@ void hti_child_count_restart(struct hti_child_health *child, bool has_failed)
         if (slice->number != number) {
             *slice = (struct slice){.number = number};
         }
-        slice->restarts += has_failed;
+        if (has_failed) {
+            slice->restarts++;
+            free(entry->failed);
+            entry->failed = strdup(id);
+        }
         entry->counts.restarts++;
     }
     unlock(health);

@@ -30,8 +30,9 @@ ht_err hti_health_show(ht_node *node);
 struct hti_supervisor_health {
     uint64_t restarts; /* for any reason */
     /* Only the restarts after a child's own failure count here, and not those
-     * after the loss of its node or an upgrade. */
+     * after the loss of its node, an upgrade or a planned end. */
     uint64_t recent_restarts;
+    char failed[HTI_NAME_BYTES_MAX + 1]; /* the id of the latest such child */
     uint64_t waiting; /* children that no node has started, despite a try */
     uint64_t held;    /* children that are held back */
 };
@@ -92,6 +93,8 @@ void hti_child_set_real(struct hti_child_health *child, ht_ref real);
 void hti_child_set_error(struct hti_child_health *child,
                          const char *what,
                          const char *text);
-void hti_child_count_restart(struct hti_child_health *child, bool has_failed);
+void hti_child_count_restart(struct hti_child_health *child,
+                             const char *id,
+                             bool has_failed);
 
 #endif /* HTI_ACTOR_SUPERVISE_HEALTH_H */

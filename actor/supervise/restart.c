@@ -139,7 +139,7 @@ start_failed(struct hti_sup *sup, struct hti_sup_child *child, ht_err err)
         return err; /* the node is stopping */
     }
     hti_child_set_error(child->health, "start", hti_init_failure(err));
-    hti_child_count_restart(child->health, true);
+    hti_child_count_restart(child->health, child->id, true);
     await_remains(sup, child);
     plan_restart(sup, child);
     return HT_OK;
@@ -226,7 +226,8 @@ static ht_err child_ended(struct hti_sup *sup,
             hti_health_give_up(sup->self, child->id);
             return HT_EFAILED;
         }
-        hti_child_count_restart(child->health, !is_lost);
+        hti_child_count_restart(child->health, child->id,
+                                !is_lost && !is_planned);
         plan_restart(sup, child);
     } else if (child->restart == HT_TEMPORARY && !child->start_due) {
         child->forget = true;

@@ -192,7 +192,12 @@ static void add_troubles(struct hti_rows *rows, Row *row, uint64_t parent)
     struct hti_supervisor_health health;
 
     if (hti_supervisor_health(rows->node, row->pid, &health)) {
-        (void)add_trouble(rows, row, "restarts", health.recent_restarts);
+        Trouble *restarts =
+            add_trouble(rows, row, "restarts", health.recent_restarts);
+
+        if (restarts != NULL) {
+            restarts->child = printable(rows, health.failed);
+        }
         (void)add_trouble(rows, row, "held_back", health.held);
         (void)add_trouble(rows, row, "waiting", health.waiting);
     }

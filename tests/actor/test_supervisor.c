@@ -376,6 +376,23 @@ static uint64_t metric(const char *name)
     return (uint64_t)wanted.value;
 }
 
+/* A member of the store ends in this way when it has created the store. */
+TEST(test_the_planned_end_of_a_system_child_is_no_trouble)
+{
+    static const ht_behavior idle;
+    const ht_child_spec own = {
+        .actor = {.name = "own", .behavior = &idle, .system = true}};
+    struct hti_supervisor_health health;
+
+    CHECK_OK(start_limited(HT_ONE_FOR_ONE, HT_PERMANENT, 1));
+    CHECK_OK(ht_supervisor_add(node, sup, &own));
+    host_advance(&host, 1);
+    CHECK_OK(ht_stop(node, ht_whereis(node, "own"), NULL));
+    host_advance(&host, 1);
+    CHECK(hti_supervisor_health(node, sup.pid, &health));
+    CHECK(health.restarts == 1 && health.recent_restarts == 0);
+}
+
 TEST(test_restarts_and_waiting_children_are_counted)
 {
     const ht_child_spec far = {.id = "far",
@@ -389,6 +406,7 @@ TEST(test_restarts_and_waiting_children_are_counted)
     crash("b");
     CHECK(hti_supervisor_health(node, sup.pid, &health));
     CHECK(health.restarts == 1 && health.recent_restarts == 1);
+    assert_string_equal(health.failed, "b");
     CHECK(health.waiting == 1 && metric("hardtack_children_waiting") == 1);
     CHECK(!hti_supervisor_health(node, child("a").pid, &health));
     host_advance(&host, HTI_RECENT_RESTART_MS);

@@ -6,7 +6,7 @@ const assert = require("node:assert");
 const { spawnSync } = require("node:child_process");
 
 const FIVE = [
-  /doomed on a@test has given up fuse: 1(x| time) in the last hour/, /looping on a@test restarts children \d+(x| times?) in the last minute/,
+  /doomed on a@test has given up fuse: 1(x| time) in the last hour/, /looping on a@test restarts children fuse: \d+(x| times?) in the last minute/,
   /teller on c@test is overloaded \d+k? calls refused/, /<b>alice<\/b> on b@test has a backlog 400\d messages/,
   /cruncher on b@test uses a core \d+% busy/,
 ];
