@@ -11,6 +11,13 @@ groups:
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           description: "The node has ended, is cut off, or refuses the token. No other alert of this node can fire."
+      - alert: HardtackNodesVanished
+        expr: count(last_over_time(up{job="hardtack"}[1d])) unless count(up{job="hardtack"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node any more"
+          description: "All nodes have left its discovery within the last day. No other alert can fire."
       - alert: HardtackNodeNotReady
         expr: hardtack_node_ready == 0
         for: 5m

@@ -2,6 +2,24 @@
 # `promtool test rules` runs this file against the alerts that are shipped.
 rule_files: [../../config/alerts.yml]
 tests:
+  - name: an alert fires when the last node has left the discovery, and not before the first has come
+    interval: 1m
+    input_series:
+      - series: up{job="hardtack", instance="a"}
+        values: _x20 1x9 stale
+      - series: up{job="hardtack", instance="b"}
+        values: _x20 1x29 stale _x20 1x20
+    alert_rule_test:
+      - {eval_time: 15m, alertname: HardtackNodesVanished, exp_alerts: []}
+      - {eval_time: 45m, alertname: HardtackNodesVanished, exp_alerts: []}
+      - eval_time: 60m
+        alertname: HardtackNodesVanished
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus finds no node any more
+              description: All nodes have left its discovery within the last day. No other alert can fire.
+      - {eval_time: 80m, alertname: HardtackNodesVanished, exp_alerts: []}
   - name: a stuck post raises one alert, which outlasts a move and ends after the repair
     interval: 1m
     input_series:
