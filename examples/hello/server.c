@@ -3,14 +3,16 @@
 #include <hardtack.h>
 
 #include <stdio.h>
+#include <string.h>
 
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
+    const char *answer = "Ahoy!";
     ht_bytes text = ht_msg_args(msg);
 
     fprintf(stderr, "%s: %.*s\n", ht_msg_variant(msg), (int)text.len,
             (const char *)text.data);
-    ht_reply_ok(self, call, "Ahoy!", 5); /* For a cast, this does nothing. */
+    ht_reply_ok(self, call, answer, strlen(answer)); /* A cast ignores it. */
     return HT_OK;
 }
 

@@ -269,12 +269,13 @@ typedef struct ht_actor_spec {
      * initial value of ht_state(). */
     void *arg;
     /* If true, the new actor is linked to the actor that spawns it, as by
-     * ht_link(). */
+     * ht_link().  An attached thread (wait.h) cannot use this field. */
     bool link;
     /* If true, the actor traps exits from the start: when a linked actor ends,
      * it gets an event instead of ending too.  See ht_trap_exit(). */
     bool trap_exit;
-    /* If true, other nodes cannot send messages to the actor. */
+    /* If true, other nodes cannot send messages to the actor.  They see it as
+     * ended: a monitor reports HT_EXIT_NOPROC, and a stop does nothing. */
     bool local_only;
     /* If true, the actor's names and groups are not announced to other nodes.
      * On those nodes, ht_find() does not find the actor, but ht_cast_name()
@@ -416,6 +417,8 @@ typedef struct ht_supervisor_spec {
  * function, the supervisor is linked to that actor.  It is then stopped after
  * that actor's terminate callback, and the actor's end is reported after its
  * own.
+ *
+ * A supervisor is local_only (ht_actor_spec), so other nodes see it as ended.
  *
  * The supervisor pauses before each restart.  The pause begins at about 1 ms
  * and doubles, up to period_ms, whenever the child fails to start or soon ends
@@ -821,7 +824,8 @@ HT_API HT_MUSTUSE ht_err ht_receive(ht_actor *self,
 HT_API const char *ht_msg_variant(const ht_msg *msg);
 /**
  * Returns the message's arguments as raw bytes, which live as long as the
- * message.  To decode arguments that were built with args.h, use
+ * message.  They may be unaligned, so copy a number or a struct out of them
+ * with memcpy().  To decode arguments that were built with args.h, use
  * ht_reader_args().
  */
 HT_API ht_bytes ht_msg_args(const ht_msg *msg);

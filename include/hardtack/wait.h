@@ -107,6 +107,7 @@ HT_API HT_MUSTUSE ht_err ht_act_wait(ht_node *node,
  *
  * From now on, all that the thread sends on this node comes from the actor, and
  * is in that sender's order.  It inherits no deadline from a received call.
+ * The thread cannot spawn with ht_actor_spec.link, but may call ht_link().
  *
  * spec may be NULL.  It gives the name and the mailbox's limits as for
  * ht_spawn(), and its arg is the first ht_state().  The actor has the label
