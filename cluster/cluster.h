@@ -130,6 +130,7 @@ struct hti_cluster_config {
     struct hti_keyring *keys; /* keeps a reference */
     uint32_t connect_ms, handshake_ms, heartbeat_ms, silence_ms;
     uint32_t redial_min_ms, redial_max_ms;
+    bool adds_dials; /* The node may also dial within those pauses. */
     uint32_t outbox_bytes_max, calls_max;
     uint32_t frame_max, message_max;
     ht_encryption encryption; /* for peers that other peers told us of */

@@ -14,6 +14,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "node/admin/admin.h"
+#include "node/config/table.h"
 #include "node/discovery/lan.h"
 #include "node/host.h"
 #include "node/net/conn.h"
@@ -242,6 +243,8 @@ static ht_err make_cluster(struct hti_server *server, struct hti_keyring *keys)
         .silence_ms = s->c.silence_ms,
         .redial_min_ms = s->c.redial_min_ms,
         .redial_max_ms = s->c.redial_max_ms,
+        .adds_dials = s->c.redial_min_ms == HTI_REDIAL_MIN_MS &&
+                      s->c.redial_max_ms == HTI_REDIAL_MAX_MS,
         .lacks = server->platform.lacks |
                  (s->c.resume == HT_RESUME_NO ? HTI_CAP_STREAM : 0),
         .outbox_bytes_max = s->c.outbox_bytes_max,

@@ -22,6 +22,7 @@
 #include "actor/registry/notes.h"
 #include "actor/run/call.h"
 #include "actor/run/wait.h"
+#include "actor/send/absence.h"
 #include "actor/send/pause.h"
 #include "actor/send/send.h"
 #include "actor/state/slot.h"
@@ -429,6 +430,9 @@ static ht_err cast_to_all(ht_node *node,
     ht_ref *refs;
 
     list_all(node, to, view, &list);
+    if (list.len == 0) {
+        (void)hti_found_nobody(node);
+    }
     refs = (void *)list.data;
     count = list.failed ? 0 : list.len / sizeof(*refs);
     for (size_t i = 0; i < count; i++) {

@@ -8,6 +8,7 @@
 #include "actor/registry/find.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
+#include "actor/send/absence.h"
 #include "actor/send/send.h"
 #include "base/access/target.h"
 #include "base/data/trailing.h"
@@ -204,12 +205,12 @@ void hti_dest_free(ht_dest *copy)
 
 /* ---- the target of a try ------------------------------------------------ */
 
-static ht_err aim_at(ht_ref ref, struct hti_view *view)
+static ht_err aim_at(ht_node *node, ht_ref ref, struct hti_view *view)
 {
     view->node = ref.node;
     view->to = ref.pid;
     view->to_name = (ht_bytes){0};
-    return ref.node != 0 ? HT_OK : HT_ENOPROC;
+    return ref.node != 0 ? HT_OK : hti_found_nobody(node);
 }
 
 static ht_err
@@ -226,9 +227,12 @@ aim_by_name(ht_node *node, const ht_dest *d, struct hti_view *view)
     if (err == HT_OK && d->node == NULL &&
         (hti_dir_has_slashes(node->directory) ||
          hti_target_global(d->name) != NULL) &&
-        hti_has_slash(found.to_name) &&
-        aim_at(ht_find(node, d->name), view) == HT_OK) {
-        return HT_OK;
+        hti_has_slash(found.to_name)) {
+        ht_ref actor = ht_find(node, d->name);
+
+        if (actor.node != 0) {
+            return aim_at(node, actor, view);
+        }
     }
     if (err == HT_OK) {
         view->node = found.node;
@@ -236,7 +240,7 @@ aim_by_name(ht_node *node, const ht_dest *d, struct hti_view *view)
         view->to_name = found.to_name;
     }
     return err == HT_ENOPROC && d->node == NULL
-               ? aim_at(ht_find(node, d->name), view)
+               ? aim_at(node, ht_find(node, d->name), view)
                : err;
 }
 
@@ -255,7 +259,7 @@ static ht_err aim_at_member(ht_node *node,
     if (tried != NULL) {
         tried->refs[tried->count++ % HTI_TRIED_MAX] = ref;
     }
-    return err == HT_EINVAL || err == HT_ENOMEM ? err : aim_at(ref, view);
+    return err == HT_EINVAL || err == HT_ENOMEM ? err : aim_at(node, ref, view);
 }
 
 ht_err hti_dest_aim(ht_node *node,
@@ -270,13 +274,15 @@ ht_err hti_dest_aim(ht_node *node,
         return aim_at_member(node, d, tried, view);
     }
     if (d->global != NULL) {
-        return aim_at(hti_dir_find_global(node->directory, d->global), view);
+        return aim_at(node, hti_dir_find_global(node->directory, d->global),
+                      view);
     }
     if (d->refs != NULL && d->refs_count > 0) {
         return aim_at(
-            d->refs[tried != NULL ? tried->count++ % d->refs_count : 0], view);
+            node, d->refs[tried != NULL ? tried->count++ % d->refs_count : 0],
+            view);
     }
-    return aim_at(d->ref, view);
+    return aim_at(node, d->ref, view);
 }
 
 void hti_dest_backoff(const ht_dest *d, struct hti_backoff *ret_backoff)

@@ -14,6 +14,7 @@
 #include "actor/call/shed.h"
 #include "actor/event/enter.h"
 #include "actor/run/wait.h"
+#include "actor/send/absence.h"
 #include "actor/send/message.h"
 #include "actor/send/put.h"
 #include "actor/send/send.h"
@@ -118,7 +119,7 @@ static ht_err begin(ht_node *node,
     ht_err err;
 
     if (view->node == 0) {
-        return HT_ENOPROC;
+        return hti_found_nobody(node);
     }
     if (!local && node->remote == NULL) {
         return HT_ENOCONN;
@@ -212,7 +213,8 @@ ht_err ht_call_name_async(ht_actor *self,
                                   name, variant, args, args_len, &view);
 
     if (err != HT_OK && self != NULL && node_name != NULL) {
-        (void)hti_explain_absence(self->node, err, node_name, name);
+        (void)hti_explain_absence(self->node, err,
+                                  &(ht_dest){.node = node_name, .name = name});
     }
     return err == HT_OK ? hti_call_async(self, &view, timeout_ms, NULL,
                                          on_reply, arg, ret_call)
@@ -312,6 +314,9 @@ ht_err hti_call_wait(ht_node *node,
         wait_answer(f, ms, ret_reply);
         hti_flight_end_span(f, ret_reply->err);
         hti_flight_release(f);
+    } else if (err == HT_OK) {
+        ret_reply->reason = hti_why_unlinked(
+            node, ret_reply->err, &(ht_dest){.ref = {view->node, view->to}});
     }
     hti_wait_fini(&wait);
     return ret_reply->err;
@@ -347,7 +352,8 @@ ht_err ht_call_name_wait(ht_node *node,
         hti_call_wait(node, err, &view, timeout_ms, NULL, ret_reply);
 
     if (result == err && (err == HT_ENOPROC || err == HT_ENOCONN)) {
-        ret_reply->reason = hti_explain_absence(node, err, node_name, name);
+        ret_reply->reason = hti_explain_absence(
+            node, err, &(ht_dest){.node = node_name, .name = name});
     }
     return result;
 }

@@ -10,6 +10,7 @@
 #include "actor/registry/find.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/notes.h"
+#include "actor/send/absence.h"
 #include "actor/send/put.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
@@ -19,7 +20,7 @@ static ht_err cast_remote(ht_node *node, struct hti_view *view)
     ht_err err;
 
     if (view->node == 0) {
-        return HT_ENOPROC;
+        return hti_found_nobody(node);
     }
     if (node->remote == NULL) {
         return HT_ENOCONN;
@@ -172,51 +173,6 @@ ht_err hti_view_of_name(ht_node *node,
     return ret_view->node != 0 ? HT_OK : HT_ENOCONN;
 }
 
-static void note_member(const char *name, void *found)
-{
-    (void)name;
-    *(bool *)found = true;
-}
-
-/* Hardtack's own actors expect to be alone at first, and so do entities. */
-static bool is_alone(ht_node *node, const char *name)
-{
-    const ht_actor *self = hti_caller(node);
-    bool found = false;
-
-    if (node->remote == NULL || node->remote->each_node == NULL ||
-        node->subprocess != NULL || name == NULL || strchr(name, '/') != NULL ||
-        hti_begins(name, HTI_SYSTEM_PREFIX) ||
-        (self != NULL && (self->flags & HTI_ACTOR_SYSTEM) != 0)) {
-        return false;
-    }
-    node->remote->each_node(node->remote_arg, note_member, &found);
-    return !found;
-}
-
-const char *hti_explain_absence(ht_node *node,
-                                ht_err err,
-                                const char *node_name,
-                                const char *name)
-{
-    static const char alone[] =
-        "no other node is connected; ht_connect() and ht_config.peers do not "
-        "wait for the link, but ht_connect_wait() does";
-
-    if (err == HT_ENOCONN && node_name != NULL &&
-        strchr(node_name, '@') == NULL) {
-        return HTI_NODE_LACKS_HOST;
-    }
-    if ((err != HT_ENOPROC && err != HT_ENOCONN) || !is_alone(node, name)) {
-        return "";
-    }
-    if (!atomic_exchange(&node->has_told_alone, true)) {
-        hti_log(&node->log, HT_LOG_WARN, "HT-NODE-ALONE",
-                "to=\"%s\" text=\"%s\"", name, alone);
-    }
-    return alone;
-}
-
 ht_err ht_cast_name(ht_node *node,
                     const char *node_name,
                     const char *name,
@@ -286,6 +242,9 @@ size_t hti_group_cast(ht_node *node,
         copy_by_node(found, refs);
     }
     pthread_mutex_unlock(&dir->lock);
+    if (count == 0) {
+        (void)hti_found_nobody(node);
+    }
     count = hti_cast_many(node, view, refs, count);
     hti_free(refs);
     return count;

@@ -24,15 +24,6 @@ ht_err hti_view_of_name(ht_node *node,
                         const void *args,
                         size_t args_len,
                         struct hti_view *ret_view);
-#define HTI_NODE_LACKS_HOST                                                    \
-    "the name of a node includes its host, as in srv@myhost"
-/* Returns a static text that says which first mistake may have kept a call from
- * finding its target, or "".  err is the result of the lookup, and name is that
- * of the actor or the group.  Either name may be NULL. */
-const char *hti_explain_absence(ht_node *node,
-                                ht_err err,
-                                const char *node_name,
-                                const char *name);
 /* Casts to a local actor.  Fails with HT_ENOPROC, HT_EBUSY or HT_ENOMEM. */
 ht_err hti_cast_local(ht_node *node, const struct hti_view *view);
 /* Casts to each of the actors.  The actors of one node must be adjacent in to,

@@ -114,6 +114,22 @@ void hti_source_asked(struct hti_cluster *c, struct hti_dial *source);
 /* Forgets the source's addresses, once they are not connected. */
 void hti_source_end(struct hti_cluster *c, const struct hti_dial *source);
 
+/* ---- failing.c ---------------------------------------------------------- */
+
+/* Ends an attempt that has failed before it had a link, and logs that.  The
+ * caller holds the cluster's lock, which this function releases. */
+void hti_dial_fail_and_unlock(struct hti_cluster *c,
+                              struct hti_dial *dial,
+                              ht_err err,
+                              const char *text);
+/* These two implement want_links and last_dial_error of hti_remote_ops. */
+void hti_dials_want(void *cluster);
+ht_err
+hti_dials_last_error(void *cluster, const char *name, char *buf, size_t len);
+/* Adds the attempts that hti_dials_want() has asked for, or returns when it may
+ * do so.  The caller holds the cluster's lock. */
+uint64_t hti_dials_add_wanted(struct hti_cluster *c, uint64_t now_ms);
+
 /* ---- topology.c --------------------------------------------------------- */
 
 /* Adds a target that was learned from a peer.  Returns NULL if there is no

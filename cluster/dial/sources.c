@@ -265,7 +265,7 @@ void hti_cluster_listed(struct hti_cluster *c,
                         const struct hti_listing *listing)
 {
     struct hti_dial *source;
-    ht_err err;
+    ht_err err = HT_OK;
 
     pthread_mutex_lock(&c->lock);
     source = hti_dial_by_id(c, dial_id);
@@ -277,13 +277,15 @@ void hti_cluster_listed(struct hti_cluster *c,
         }
         if (err == HT_OK) {
             hti_dial_listed(c, source, pause_ms(c, source, listing->again_ms));
-        } else {
-            hti_dial_ended(c, source, err,
-                           err == HT_ERESOLVE ? "no address"
-                           : err == HT_EBUSY  ? "too many addresses"
-                                              : ht_strerror(err));
         }
     }
-    hti_cluster_unlock(c);
+    if (err != HT_OK) {
+        hti_dial_fail_and_unlock(c, source, err,
+                                 err == HT_ERESOLVE ? "no address"
+                                 : err == HT_EBUSY  ? "too many addresses"
+                                                    : ht_strerror(err));
+    } else {
+        hti_cluster_unlock(c);
+    }
     c->io->tick_at(c->io_arg, ht_now_ms(c->node));
 }

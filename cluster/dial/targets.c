@@ -262,6 +262,10 @@ static void set_state(struct hti_cluster *c,
 
 static void set_last(struct hti_dial *dial, ht_err err, const char *text)
 {
+    if (err == HT_OK) {
+        dial->warn_ms = 0;
+        dial->has_warned = dial->found_nobody = dial->is_extra = false;
+    }
     dial->last_err = err;
     (void)hti_utf8_copy(dial->last_text, sizeof dial->last_text, text,
                         SIZE_MAX);
@@ -304,7 +308,8 @@ static void wait_again(struct hti_cluster *c, struct hti_dial *dial)
     uint64_t now_ms = ht_now_ms(c->node);
 
     set_state(c, dial, HTI_TARGET_WAITING);
-    dial->due_ms = now_ms + pause_ms(c, dial, now_ms);
+    dial->due_ms = dial->is_extra ? dial->backoff.until_ms
+                                  : now_ms + pause_ms(c, dial, now_ms);
     /* The peer may have another address by now, so read the list again soon. */
     if (dial->source != NULL &&
         dial->source->due_ms > now_ms + HTI_LIST_AGAIN_MS) {
@@ -382,7 +387,8 @@ static void attempt_failed(struct hti_cluster *c,
             (struct hti_peer_history){.what = HTI_HISTORY_FAILED, .err = err});
     }
     waiters_done(c, dial, err, text);
-    dial->failed += !dial->mends;
+    dial->failed += !dial->mends && !dial->is_extra;
+    dial->is_extra = false;
     if ((dial->once && !dial->mends) || dial->on_trial ||
         (dial->transitive && dial->failed >= TRANSITIVE_FAILED_MAX)) {
         hti_dial_free(c, dial, err);
@@ -610,7 +616,7 @@ static void expire_waiters(struct hti_cluster *c,
 uint64_t hti_dials_expire(struct hti_cluster *c, uint64_t now_ms)
 {
     struct hti_dial *dial, *next;
-    uint64_t next_ms = UINT64_MAX;
+    uint64_t next_ms = hti_dials_add_wanted(c, now_ms);
 
     for (dial = TAILQ_FIRST(&c->dials); dial != NULL; dial = next) {
         bool waited = !TAILQ_EMPTY(&dial->waiters);

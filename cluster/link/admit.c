@@ -698,6 +698,7 @@ static void leave_tables(struct hti_cluster *c,
     struct hti_peer *peer = link->peer;
 
     peer->has_gone = link->peer_ends && hti_link_is_visitor(link);
+    peer->has_left = link->leaving || link->peer_ends;
     TAILQ_REMOVE(&peer->links, link, peer_entry);
     link->peer = NULL;
     link->is_ready = link->is_broken = false;
@@ -722,9 +723,29 @@ static void leave_tables(struct hti_cluster *c,
     }
 }
 
+/* Returns whether a member is lost, although neither side has meant to end the
+ * link.  Only a link that can resume announces each end.  With others, such as
+ * those to Rust and Erlang, it is normal that the connection closes. */
+static bool is_lost_without_notice(const struct hti_link *link, ht_err err)
+{
+    return !link->hidden && !link->has_role && !link->leaving &&
+           !link->peer_ends && err != HT_ECLOSED && err != HT_EDUPLICATE &&
+           (link->outlives || err == HT_ETIMEDOUT);
+}
+
 static void log_down(struct hti_link *link, ht_err err, const char *text)
 {
-    hti_log(hti_rt_log(link->cluster->node), log_level(link),
+    struct hti_cluster *c = link->cluster;
+
+    /* The losses above the limit of warnings still get their line below. */
+    if (is_lost_without_notice(link, err) &&
+        hti_cluster_log_limited(c, &c->log_down, HT_LOG_WARN, "HT-NODE-DOWN",
+                                "name=\"%s\" address=\"%s\" err=%s text=\"%s\"",
+                                link->name, link->address, ht_errname(err),
+                                text)) {
+        return;
+    }
+    hti_log(hti_rt_log(c->node), log_level(link),
             link->leaving ? "HT-NODE-LEFT" : "HT-NODE-DOWN",
             "name=\"%s\" address=\"%s\" err=%s text=\"%s\"", link->name,
             link->address, ht_errname(err), text);

@@ -107,6 +107,7 @@ static ht_err link_enter(struct hti_link *link,
     link->order = ++c->next_order;
     if (dial != NULL) {
         dial->state = HTI_TARGET_LINKED;
+        dial->found_nobody = dial->is_extra = false;
         dial->since_ms = link->since_ms;
         dial->link = link;
         link->dial = dial;

@@ -32,7 +32,7 @@ uint64_t hti_cluster_random(struct hti_cluster *c)
     return random;
 }
 
-void hti_cluster_log_limited(struct hti_cluster *c,
+bool hti_cluster_log_limited(struct hti_cluster *c,
                              struct hti_log_limit *limit,
                              ht_log_level level,
                              const char *id,
@@ -47,7 +47,9 @@ void hti_cluster_log_limited(struct hti_cluster *c,
         hti_log_left_out(hti_rt_log(c->node), level, id, suppressed, format,
                          args);
         va_end(args);
+        return true;
     }
+    return false;
 }
 
 struct hti_keyring *hti_cluster_keys(struct hti_cluster *c)

@@ -99,6 +99,12 @@ struct hti_dial {
     char last_text[128];
     struct hti_waiters waiters;
 
+    /* See dial/failing.c. */
+    bool found_nobody; /* No node has answered the last attempt. */
+    bool is_extra;     /* The attempt comes before the end of the pause. */
+    bool has_warned;
+    uint64_t warn_ms; /* when a failure is worth a warning; 0: it works */
+
     /* See dial/sources.c. */
     struct hti_dial *source; /* whose list has the address; NULL: none */
     bool parked;      /* not dialled any more while its source lists it */
@@ -130,6 +136,7 @@ struct hti_peer {
     /* Its last link was that of a visitor (hti_cluster_is_visitor()), which has
      * ended the link itself. */
     bool has_gone;
+    bool has_left;     /* It has announced the end of its last link. */
     uint64_t lost_ms;  /* when its last link ended; 0: never */
     uint64_t replaced; /* the incarnation before the present one; 0: none */
     /* The instance that was found to run the first release. */
@@ -418,8 +425,11 @@ struct hti_cluster {
     struct hti_dials dials;
     struct hti_waiters done; /* hti_cluster_unlock() calls them */
     unsigned dials_count, transitive_count;
+    /* A send has asked for extra dials, which may begin at next_round_ms. */
+    _Atomic bool wants_links;
+    uint64_t next_round_ms;
     struct hti_log_limit log_refused, log_unreachable, log_dropped, log_denied;
-    struct hti_log_limit log_lost, log_left_out;
+    struct hti_log_limit log_lost, log_left_out, log_attempts, log_down;
 };
 
 /* ---- state.c ------------------------------------------------------------- */
@@ -429,9 +439,10 @@ struct hti_cluster {
  * pthread_mutex_unlock(). */
 void hti_cluster_unlock(struct hti_cluster *c);
 uint64_t hti_cluster_random(struct hti_cluster *c);
-/* Logs a line unless the rate limit forbids it.  The next line that is logged
- * says how many were left out.  The caller must not hold the cluster's lock. */
-void hti_cluster_log_limited(struct hti_cluster *c,
+/* Logs a line, or returns false if the rate limit forbids it.  The next line
+ * that is logged says how many were left out.  The caller must not hold the
+ * cluster's lock. */
+bool hti_cluster_log_limited(struct hti_cluster *c,
                              struct hti_log_limit *limit,
                              ht_log_level level,
                              const char *id,

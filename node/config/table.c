@@ -318,14 +318,14 @@ static const ht_setting limits[] = {
              "node resumes only with always."},
     {.name = "redial_min",
      NODE(MS, redial_min_ms),
-     .standard = 100,
+     .standard = HTI_REDIAL_MIN_MS,
      .max = 24 * HOUR,
      .help =
          "The first pause before connecting again.  It doubles each time, plus "
          "or minus half, until a connection has lasted for redial_max."},
     {.name = "redial_max",
      NODE(MS, redial_max_ms),
-     .standard = 30000,
+     .standard = HTI_REDIAL_MAX_MS,
      .max = 24 * HOUR,
      .option = "redial-max",
      .help = "The longest pause before connecting again."},

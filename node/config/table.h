@@ -44,6 +44,10 @@ struct hti_role_section {
     uint32_t heartbeat_ms, silence_ms;
 };
 
+/* The defaults of redial_min and redial_max. */
+#define HTI_REDIAL_MIN_MS 100
+#define HTI_REDIAL_MAX_MS 30000
+
 /* The node's sections, as the first part of a file. */
 extern const ht_part hti_node_part;
 extern const ht_setting hti_listen_settings[];

@@ -394,6 +394,19 @@ static void on_writable(void *arg, uint64_t node, uint64_t pid, uint64_t bytes)
     (void)arg, (void)node, (void)pid, (void)bytes;
 }
 
+/* The parent hears of it at most once in each second. */
+static void on_want_links(void *arg)
+{
+    struct hti_uplink *uplink = arg;
+    uint64_t now_s = ht_now_ms(uplink->node) / 1000;
+
+    if (uplink->node->parent_level >= HTI_LEVEL_OF_WANT_LINKS &&
+        atomic_exchange(&uplink->wanted_s, now_s) != now_s) {
+        (void)hti_wire_send(
+            &uplink->wire, &(struct hti_record){.kind = HTI_RECORD_WANT_LINKS});
+    }
+}
+
 static void on_started(void *arg)
 {
     const struct hti_uplink *uplink = arg;
@@ -425,5 +438,6 @@ const struct hti_remote_ops hti_uplink_remote_ops = {
     .writable = on_writable,
     .count = on_count,
     .load = on_load,
+    .want_links = on_want_links,
     .started = on_started,
 };

@@ -24,6 +24,7 @@ struct hti_uplink {
     struct hti_rights rights; /* of the parent */
     _Atomic uint64_t above;   /* see hti_view.above; nothing reads it */
     _Atomic bool synced, said_ready;
+    _Atomic uint64_t wanted_s; /* when HTI_RECORD_WANT_LINKS was last sent */
 
     /* This lock guards services, and is held while the parent is told of an
      * actor. */

@@ -23,10 +23,12 @@
  * changes if the two could then misunderstand each other. */
 #define HTI_RECORDS_VERSION 1
 /* This number grows when a release understands more.  Release 0.3.0 sends 0,
- * and release 0.4.0 sends 1. */
-#define HTI_RECORDS_LEVEL 2
+ * 0.4.0 sends 1, and 0.5.0 sends 2. */
+#define HTI_RECORDS_LEVEL 3
 /* From this level on, a process knows ht_send_vouched(). */
 #define HTI_LEVEL_OF_VOUCHING 2
+/* From this level on, a parent knows HTI_RECORD_WANT_LINKS. */
+#define HTI_LEVEL_OF_WANT_LINKS 3
 
 /* The longest part of a record, which is also the longest message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)
@@ -128,6 +130,8 @@ enum hti_record_kind {
     /* Down: stop the actor pid if it has no work.  It is sent only for an actor
      * that has HTI_IS_FAR_CHILD, so older programs never get it. */
     HTI_RECORD_RETIRE,
+    /* Up: this carries hti_remote_ops.want_links(). */
+    HTI_RECORD_WANT_LINKS,
     HTI_RECORD_KINDS
 };
 

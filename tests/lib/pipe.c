@@ -231,7 +231,9 @@ static void node_runtime(struct pipe_node *n)
 
     host_random(n, config.instance, sizeof config.instance);
     hti_log_init(&config.log, NULL, NULL, HT_LOG_ERROR);
-    if (getenv("PIPE_LOG") != NULL) {
+    if (n->opts.on_warning != NULL) {
+        hti_log_init(&config.log, n->opts.on_warning, NULL, HT_LOG_WARN);
+    } else if (getenv("PIPE_LOG") != NULL) {
         hti_log_init(&config.log, NULL, NULL, HT_LOG_DEBUG);
     }
     must(hti_rt_new(&config, &n->node));
@@ -274,6 +276,7 @@ pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
     config.handshake_ms = 5000;
     config.redial_min_ms = 100;
     config.redial_max_ms = 30000;
+    config.adds_dials = n->opts.adds_dials;
     config.heartbeat_ms = 1000;
     config.silence_ms = 5000;
     config.outbox_bytes_max = n->opts.outbox_bytes_max;

@@ -25,6 +25,8 @@ struct pipe_opts {
     const char *address; /* NULL: "<name>:1" */
     const char *zone;
     bool hidden, resumes_if_hidden, transitive, any_peer;
+    bool adds_dials;
+    ht_log_fn on_warning;
     uint64_t lacks; /* capabilities */
     uint32_t outbox_bytes_max, calls_max, frame_max, message_max;
     uint64_t incarnation; /* 0: one more than the previous node's */

@@ -61,6 +61,29 @@ TEST(test_a_call_without_a_peer)
     assert_string_equal(reply.reason, "");
 }
 
+/* No reply is freed here, because many programs free none after an error. */
+TEST(test_a_call_tells_why_the_link_is_missing)
+{
+    const ht_dest places[] = {{.name = "echo"},
+                              {.group = "echoes"},
+                              {.name = "echo", .node = "b@test"}};
+
+    config.cookie = OTHER_COOKIE;
+    node = node_start(&config);
+    CHECK_OK(ht_connect(node, address, NULL));
+    log_expect(&lines, "HT-NODE-UNREACHABLE", "does not know our cookie");
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_ERR(ht_ask_wait(node, &places[i], "Ask", NULL, 0, &reply),
+                  i < 2 ? HT_ENOPROC : HT_ENOCONN);
+        check_text(reply.reason, "does not know our cookie");
+    }
+    CHECK_ERR(ht_ask_wait(node, &(ht_dest){.name = "echo", .tries = 2}, "Ask",
+                          NULL, 0, &reply),
+              HT_ENOPROC);
+    check_text(reply.reason, "does not know our cookie");
+    ht_reply_fini(&reply);
+}
+
 TEST(test_a_node_without_its_host)
 {
     const ht_dest to = {.name = "echo", .node = "b"};

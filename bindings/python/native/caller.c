@@ -10,6 +10,7 @@
 
 #include "actor/ask/dest.h"
 #include "actor/runtime.h"
+#include "actor/send/absence.h"
 #include "base/data/bytes.h"
 #include "base/text/term_mark.h"
 #include "proto/pb.h"
@@ -281,7 +282,7 @@ begin(ht_actor *self, const struct request *r, struct htpy_pending *pending)
                                     pending, &pending->call);
     }
     if (is_nowhere(r->to)) {
-        return HT_ENOPROC;
+        return hti_found_nobody(ht_actor_node(self));
     }
     return r->verb == HTPY_INSPECT
                ? ht_inspect_async(self, r->to, on_text, pending, &pending->call)
@@ -301,7 +302,12 @@ static void open_request(ht_actor *self, const struct request *r)
     }
     pending->output = r->output;
     if ((err = begin(self, r, pending)) != HT_OK) {
-        htpy_conclude_with(actor, pending, err, hti_bytes_of(""));
+        const char *why =
+            r->verb != HTPY_NEXT
+                ? hti_why_unlinked(ht_actor_node(self), err, r->to)
+                : "";
+
+        htpy_conclude_with(actor, pending, err, hti_bytes_of(why));
     }
 }
 

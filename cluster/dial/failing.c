@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* failing.c - deals with the targets that cannot be reached.  It logs their
+ * failures, tells callers the last error, and adds attempts while the program
+ * has something to send.
+ *
+ * Such an extra attempt leaves the regular ones as they are.  It neither
+ * lengthens their pauses, nor counts towards giving a learned address up. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/dial/dial.h"
+
+/* Nodes that start together need some seconds, so a warning waits this long. */
+#define WARN_AFTER_MS 10000
+/* Sends cause a round of extra attempts at most this often. */
+#define ROUND_MS    2000
+#define ROUND_DIALS 3
+/* The clients of one server must not all dial at the same moment. */
+#define JITTER_MS 1000
+
+/* ---- extra attempts ----------------------------------------------------- */
+
+static bool may_add_attempt(const struct hti_cluster *c,
+                            const struct hti_dial *dial,
+                            uint64_t at_ms)
+{
+    return c->config.adds_dials && dial->state == HTI_TARGET_WAITING &&
+           dial->found_nobody && !dial->mends && dial->due_ms > at_ms &&
+           hti_dial_due_ms(dial) != UINT64_MAX;
+}
+
+static void add_attempt(struct hti_dial *dial, uint64_t at_ms)
+{
+    dial->due_ms = at_ms;
+    dial->is_extra = true;
+}
+
+void hti_dials_want(void *cluster)
+{
+    struct hti_cluster *c = cluster;
+
+    if (c->config.adds_dials && !c->wants_links &&
+        !atomic_exchange(&c->wants_links, true)) {
+        c->io->tick_at(c->io_arg, ht_now_ms(c->node));
+    }
+}
+
+/* Finds the target that has waited longest, so that all get their turn. */
+static struct hti_dial *next_to_try(struct hti_cluster *c, uint64_t now_ms)
+{
+    struct hti_dial *dial, *found = NULL;
+
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        if (may_add_attempt(c, dial, now_ms + JITTER_MS) &&
+            (found == NULL || dial->since_ms < found->since_ms)) {
+            found = dial;
+        }
+    }
+    return found;
+}
+
+uint64_t hti_dials_add_wanted(struct hti_cluster *c, uint64_t now_ms)
+{
+    struct hti_dial *dial;
+
+    if (!c->wants_links) {
+        return UINT64_MAX;
+    }
+    if (now_ms < c->next_round_ms) {
+        return c->next_round_ms;
+    }
+    c->wants_links = false;
+    c->next_round_ms = now_ms + ROUND_MS;
+    for (unsigned i = 0;
+         i < ROUND_DIALS && (dial = next_to_try(c, now_ms)) != NULL; i++) {
+        add_attempt(dial, now_ms + hti_cluster_random(c) % JITTER_MS);
+    }
+    return UINT64_MAX;
+}
+
+/* ---- the log ------------------------------------------------------------ */
+
+static bool is_ipv6(const struct hti_dial *dial)
+{
+    return dial->target.address[0] == '[';
+}
+
+/* Many host names have an IPv4 and an IPv6 address, while their node listens on
+ * only one.  The other one needs no warning.  If both fail, the IPv4 address
+ * gets it. */
+static bool is_spare_address(struct hti_cluster *c, const struct hti_dial *dial)
+{
+    const struct hti_dial *other;
+
+    if (dial->source == NULL || dial->peer_name[0] != '\0') {
+        return false;
+    }
+    TAILQ_FOREACH (other, &c->dials, entry) {
+        if (other->source == dial->source && is_ipv6(other) != is_ipv6(dial) &&
+            (!other->found_nobody || other->peer_name[0] != '\0' ||
+             is_ipv6(dial))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool needs_warning(struct hti_cluster *c, const struct hti_dial *dial)
+{
+    const struct hti_peer *peer = hti_peer_find(c, hti_dial_peer_name(dial));
+
+    return !dial->has_warned && !is_spare_address(c, dial) &&
+           (peer == NULL || (TAILQ_EMPTY(&peer->links) && !peer->has_left));
+}
+
+/* A peer that is not running yet is normal.  One that answers but does not fit
+ * needs a change of the settings, so the default level shows that at once. */
+static ht_log_level level_of(struct hti_cluster *c,
+                             const struct hti_dial *dial,
+                             ht_err err,
+                             const char *text)
+{
+    if (ht_now_ms(c->node) >= dial->warn_ms && needs_warning(c, dial)) {
+        return HT_LOG_WARN;
+    }
+    if (dial->last_err == err && strcmp(dial->last_text, text) == 0) {
+        return HT_LOG_DEBUG;
+    }
+    return err == HT_EAUTH || err == HT_ETLS || err == HT_EPROTO ? HT_LOG_WARN
+                                                                 : HT_LOG_INFO;
+}
+
+void hti_dial_fail_and_unlock(struct hti_cluster *c,
+                              struct hti_dial *dial,
+                              ht_err err,
+                              const char *text)
+{
+    char address[HTI_NAME_BUF], source[HTI_NAME_BUF];
+    uint64_t now_ms = ht_now_ms(c->node), id = dial->dial_id;
+    const struct hti_dial *root = dial;
+    ht_log_level level;
+
+    while (root->source != NULL) {
+        root = root->source;
+    }
+    snprintf(address, sizeof address, "%s", dial->target.address);
+    snprintf(source, sizeof source, "%s", root->target.address);
+    if (dial->warn_ms == 0) {
+        dial->warn_ms = dial->since_ms + WARN_AFTER_MS;
+    }
+    level = level_of(c, dial, err, text);
+    dial->has_warned = dial->has_warned || level == HT_LOG_WARN;
+    dial->found_nobody =
+        err == HT_ENOCONN || err == HT_ETIMEDOUT || err == HT_ERESOLVE;
+    hti_dial_ended(c, dial, err, text);
+    /* That may have freed the target.  If not, it is tried when its warning is
+     * due, because the warning must not rest on an old failure. */
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        if (dial->dial_id == id && dial->warn_ms > now_ms &&
+            may_add_attempt(c, dial, dial->warn_ms) && needs_warning(c, dial)) {
+            add_attempt(dial, dial->warn_ms);
+        }
+    }
+    hti_cluster_unlock(c);
+    hti_cluster_log_limited(
+        c, level == HT_LOG_WARN ? &c->log_unreachable : &c->log_attempts, level,
+        "HT-NODE-UNREACHABLE",
+        "address=\"%s\" source=\"%s\" err=%s text=\"%s\"", address, source,
+        ht_errname(err), text);
+}
+
+/* ---- the reason for a caller -------------------------------------------- */
+
+ht_err
+hti_dials_last_error(void *cluster, const char *name, char *buf, size_t len)
+{
+    struct hti_cluster *c = cluster;
+    const struct hti_dial *dial;
+    unsigned best = 0;
+    ht_err err = HT_OK;
+
+    pthread_mutex_lock(&c->lock);
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        const char *peer = hti_dial_peer_name(dial);
+        bool matches = name == NULL || strcmp(peer, name) == 0;
+        /* A node that was never met may be at any unknown address.  A refusal
+         * says more than an address where nobody answers. */
+        unsigned merit = 1u + 2u * matches + !dial->found_nobody;
+
+        if (dial->last_err != HT_OK && dial->last_err != HT_ESELF &&
+            dial->last_err != HT_EDUPLICATE && merit > best &&
+            (matches || peer[0] == '\0') && !dial->parked &&
+            !(dial->found_nobody && !matches && is_spare_address(c, dial))) {
+            best = merit;
+            err = dial->last_err;
+            snprintf(buf, len, "%s", dial->last_text);
+        }
+    }
+    hti_cluster_unlock(c);
+    return err;
+}
