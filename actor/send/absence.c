@@ -13,15 +13,6 @@
 #define REASON_SIZE 224
 #define ALONE       "no other node is connected"
 
-HTI_RARE ht_err hti_found_nobody(ht_node *node)
-{
-    if (node->remote != NULL && node->remote->want_links != NULL &&
-        !hti_is_dead(node)) {
-        node->remote->want_links(node->remote_arg);
-    }
-    return HT_ENOPROC;
-}
-
 /* Returns a copy that lasts as long as the process, or the fallback if there
  * have been too many different texts. */
 static const char *intern(const char *text, const char *fallback)

@@ -14,7 +14,15 @@
 
 /* Asks for new attempts to reach the peers that are away, since one of them may
  * have the receiver.  Returns HT_ENOPROC. */
-ht_err hti_found_nobody(ht_node *node);
+static inline ht_err hti_found_nobody(ht_node *node)
+{
+    if (node->remote != NULL && node->remote->want_links != NULL &&
+        !hti_is_dead(node)) {
+        node->remote->want_links(node->remote_arg);
+    }
+    return HT_ENOPROC;
+}
+
 /* Returns why the link is missing that a call has needed, or "" if no attempt
  * to connect has failed.  err is the error that has kept the call here. */
 const char *hti_why_unlinked(ht_node *node, ht_err err, const ht_dest *to);
