@@ -22,7 +22,7 @@
 #include "actor/registry/notes.h"
 #include "actor/run/call.h"
 #include "actor/run/wait.h"
-#include "actor/send/absence.h"
+#include "actor/send/broadcast.h"
 #include "actor/send/pause.h"
 #include "actor/send/send.h"
 #include "actor/state/slot.h"
@@ -67,7 +67,7 @@ static ht_ref refuser_of(ht_node *node, const struct hti_view *view)
     const ht_actor *a;
 
     if (!hti_is_local(node, ref)) {
-        if (ref.pid == 0) {
+        if (ref.pid == 0 && view->to_name.data != NULL) {
             ref.pid = hti_rt_name_on(node, ref.node, view->to_name);
         }
         return ref;
@@ -418,6 +418,120 @@ static ht_err combined(ht_err so_far, ht_err err)
                : so_far;
 }
 
+/* Returns the result for the targets that were not refused for lack of room. */
+static ht_err result_of(struct hti_broadcast sent)
+{
+    return sent.err != HT_OK || sent.accepted > 0 ? sent.err : HT_ENOPROC;
+}
+
+static HTI_AFTER_WAIT struct hti_broadcast offer_to_many(ht_node *node,
+                                                         struct hti_view view,
+                                                         enum hti_push push,
+                                                         ht_ref *to,
+                                                         size_t count)
+{
+    struct hti_broadcast sent;
+
+    view.trace = hti_trace_current();
+    view.push = push;
+    hti_sender_waits = true;
+    sent = hti_broadcast(node, view, to, count);
+    hti_sender_waits = false;
+    return sent;
+}
+
+/* A broadcast whose sender waits for the targets that had no room. */
+struct waiting {
+    ht_node *node;
+    struct hti_view view;
+    uint64_t deadline_ns;
+    ht_err result;
+};
+
+static void add_result(struct waiting *w, ht_err err)
+{
+    if (err == HT_ETIMEDOUT && w->result != HT_ETIMEDOUT) {
+        log_timeout(w->node, &w->view);
+    }
+    w->result = combined(w->result, err);
+}
+
+static void wait_for_one(struct waiting *w, uint64_t pid)
+{
+    w->view.to = pid;
+    add_result(w, cast_by(w->node, &w->view, w->deadline_ns));
+}
+
+/* Waits for the actor pid, or for its link if that is 0.  Then it sends one
+ * copy to all targets that have room.  Returns how many are still to be waited
+ * for, which are at the start of `to`. */
+static size_t
+wait_and_share(struct waiting *w, uint64_t pid, ht_ref *to, size_t count)
+{
+    struct hti_broadcast sent;
+    ht_err err;
+
+    w->view.to = pid;
+    err = lacks_stack(w->node) ? HT_OK
+                               : await_room(w->node, &w->view, w->deadline_ns);
+    sent = offer_to_many(w->node, w->view,
+                         err == HT_OK ? HTI_PUSH_SHARED_PAST_LINK
+                                      : HTI_PUSH_WITHIN_LIMITS,
+                         to, count);
+    add_result(w, result_of(sent));
+    if (err != HT_OK && sent.busy > 0) {
+        w->view.to = to->pid;
+        add_result(w, err);
+        return 0;
+    }
+    return sent.busy;
+}
+
+/* The first wait is for the link alone, so that a stuck actor does not hold up
+ * the targets that only the link has refused. */
+static void wait_for_node(struct waiting *w, ht_ref *to, size_t count)
+{
+    bool shares = count > 1 && !hti_is_local(w->node, *to);
+
+    w->view.node = to->node;
+    if (shares) {
+        count = wait_and_share(w, 0, to, count);
+    }
+    while (shares && count > 1 && !lacks_stack(w->node)) {
+        size_t before = count;
+
+        count = wait_and_share(w, to[count - 1].pid, to, count);
+        if (count == before) { /* Other senders have taken the room. */
+            wait_for_one(w, to[--count].pid);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        wait_for_one(w, to[i].pid);
+    }
+}
+
+static ht_err broadcast_by(ht_node *node,
+                           const struct hti_view *view,
+                           ht_ref *to,
+                           size_t count,
+                           uint64_t deadline_ns)
+{
+    struct hti_broadcast sent =
+        offer_to_many(node, *view, HTI_PUSH_WITHIN_LIMITS, to, count);
+    struct waiting w = {node, *view, deadline_ns, result_of(sent)};
+
+    for (size_t at = 0, n; at < sent.busy; at += n) {
+        n = hti_refs_on_first_node(to + at, sent.busy - at);
+        wait_for_node(&w, to + at, n);
+    }
+    return w.result;
+}
+
+static ht_err result_without_wait(struct hti_broadcast sent)
+{
+    return sent.err == HT_OK && sent.busy > 0 ? HT_EBUSY : result_of(sent);
+}
+
 /* With a deadline of 0, the sender does not wait. */
 static ht_err cast_to_all(ht_node *node,
                           const ht_dest *to,
@@ -425,42 +539,20 @@ static ht_err cast_to_all(ht_node *node,
                           uint64_t deadline_ns)
 {
     struct hti_bytes list = {0};
-    ht_err result = HT_ENOPROC;
-    size_t count, refused = 0;
-    ht_ref *refs;
+    ht_err err = HT_ENOMEM;
 
     list_all(node, to, view, &list);
-    if (list.len == 0) {
-        (void)hti_found_nobody(node);
-    }
-    refs = (void *)list.data;
-    count = list.failed ? 0 : list.len / sizeof(*refs);
-    for (size_t i = 0; i < count; i++) {
-        ht_err err;
+    if (!list.failed) {
+        ht_ref *refs = (void *)list.data;
+        size_t count = list.len / sizeof(*refs);
 
-        view->node = refs[i].node;
-        view->to = refs[i].pid;
-        err = deadline_ns != 0 ? offer(node, *view) : hti_cast_view(node, view);
-        if (err == HT_EBUSY && deadline_ns != 0) {
-            refs[refused++] = refs[i];
-        } else {
-            result = combined(result, err);
-        }
+        err =
+            deadline_ns != 0
+                ? broadcast_by(node, view, refs, count, deadline_ns)
+                : result_without_wait(hti_broadcast(node, *view, refs, count));
     }
-    for (size_t i = 0; i < refused; i++) {
-        ht_err err;
-
-        view->node = refs[i].node;
-        view->to = refs[i].pid;
-        err = cast_by(node, view, deadline_ns);
-        if (err == HT_ETIMEDOUT && result != HT_ETIMEDOUT) {
-            log_timeout(node, view);
-        }
-        result = combined(result, err);
-    }
-    result = list.failed ? HT_ENOMEM : result;
     hti_bytes_fini(&list);
-    return result;
+    return err;
 }
 
 /* ---- public ------------------------------------------------------------- */
@@ -558,4 +650,38 @@ ht_err hti_dest_offer(ht_node *node,
         log_timeout(node, &view);
     }
     return err;
+}
+
+ht_err hti_dest_offer_all(ht_node *node,
+                          const ht_dest *to,
+                          const char *variant,
+                          ht_bytes args,
+                          bool is_last,
+                          struct hti_bytes *busy)
+{
+    struct hti_broadcast sent;
+    struct hti_view view;
+    ht_err err = prepare(node, to, variant, args, &view);
+    size_t count;
+    ht_ref *refs;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    list_all(node, to, &view, busy);
+    if (busy->failed) {
+        return HT_ENOMEM;
+    }
+    refs = (void *)busy->data;
+    count = busy->len / sizeof(*refs);
+    sent = is_last
+               ? hti_broadcast(node, view, refs, count)
+               : offer_to_many(node, view, HTI_PUSH_WITHIN_LIMITS, refs, count);
+    busy->len = sent.busy * sizeof(*refs);
+    if (sent.busy > 0 && is_last) {
+        view.node = refs->node;
+        view.to = refs->pid;
+        log_timeout(node, &view);
+    }
+    return result_without_wait(sent);
 }

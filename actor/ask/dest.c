@@ -9,6 +9,7 @@
 #include "actor/registry/groups.h"
 #include "actor/registry/guests.h"
 #include "actor/send/absence.h"
+#include "actor/send/broadcast.h"
 #include "actor/send/send.h"
 #include "base/access/target.h"
 #include "base/data/trailing.h"

@@ -42,6 +42,15 @@ ht_err hti_dest_offer(ht_node *node,
                       const char *variant,
                       ht_bytes args,
                       bool is_last);
+/* Works like hti_dest_offer() for all targets.  busy must be empty.  After
+ * HT_EBUSY, it has an ht_ref for each target that had no room. */
+struct hti_bytes;
+ht_err hti_dest_offer_all(ht_node *node,
+                          const ht_dest *dest,
+                          const char *variant,
+                          ht_bytes args,
+                          bool is_last,
+                          struct hti_bytes *busy);
 
 /* hti_breaker_admits() returns false if the breaker refuses the call.  A call
  * that an open breaker lets through is a trial.  hti_breaker_count() records

@@ -3,12 +3,10 @@
  * It also finds the receiving actor if a message is addressed by name. */
 #include "actor/send/send.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "actor/event/enter.h"
 #include "actor/registry/find.h"
-#include "actor/registry/groups.h"
 #include "actor/registry/notes.h"
 #include "actor/send/absence.h"
 #include "actor/send/put.h"
@@ -41,65 +39,6 @@ ht_err hti_cast_view(ht_node *node, struct hti_view *view)
     }
     return view->node == node->local_handle ? hti_cast_local(node, view)
                                             : cast_remote(node, view);
-}
-
-static int compare_pids(const void *a, const void *b)
-{
-    const ht_ref *x = a, *y = b;
-
-    return (x->pid > y->pid) - (x->pid < y->pid);
-}
-
-/* Sorts the refs of the first one's node, and returns their number. */
-static size_t sort_first_node(ht_ref *refs, size_t count)
-{
-    bool sorted = true;
-    size_t n = 1;
-
-    for (; n < count && refs[n].node == refs->node; n++) {
-        sorted = sorted && refs[n - 1].pid < refs[n].pid;
-    }
-    if (!sorted) {
-        qsort(refs, n, sizeof(*refs), compare_pids);
-    }
-    return n;
-}
-
-/* The actors are all on one other node. */
-static size_t cast_many_remote(ht_node *node,
-                               struct hti_view *view,
-                               const ht_ref *to,
-                               size_t count)
-{
-    ht_ref whom = {to->node, count == 1 ? to->pid : 0};
-    size_t accepted;
-
-    view->to = 0;
-    accepted = node->remote->cast_many(node->remote_arg, view, to, count);
-    if (HTI_SELDOM(accepted < count)) {
-        hti_refusals_add(node, count - accepted, whom, (ht_bytes){0},
-                         view->variant);
-    }
-    return accepted;
-}
-
-size_t
-hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count)
-{
-    size_t accepted = 0, n;
-
-    view->from = hti_sender(node).pid;
-    for (size_t at = 0; at < count; at += n) {
-        n = 1;
-        if (hti_is_local(node, to[at])) {
-            view->to = to[at].pid;
-            accepted += hti_cast_local(node, view) == HT_OK;
-        } else if (node->remote != NULL) {
-            n = sort_first_node(to + at, count - at);
-            accepted += cast_many_remote(node, view, to + at, n);
-        }
-    }
-    return accepted;
 }
 
 ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
@@ -200,66 +139,4 @@ ht_err ht_cast_untraced(ht_node *node,
     err = ht_cast(node, to, variant, args, args_len);
     hti_thread.trace.hops = hops;
     return err;
-}
-
-/* Copies the members so that those of one node follow each other. */
-static void copy_by_node(const struct hti_dir_group *group, ht_ref *refs)
-{
-    const struct hti_dir_share *share = LIST_FIRST(&group->shares);
-    const struct hti_dir_member *m;
-
-    memcpy(refs, group->refs, group->count * sizeof *refs);
-    if (share == NULL || LIST_NEXT(share, of_group) == NULL) {
-        return;
-    }
-    refs += group->ends[HTI_RANK_HERE];
-    LIST_FOREACH (share, &group->shares, of_group) {
-        TAILQ_FOREACH (m, &share->members, of_share) {
-            *refs++ = m->key.ref;
-        }
-    }
-}
-
-size_t hti_group_cast(ht_node *node,
-                      const char *scope,
-                      const char *group,
-                      struct hti_view *view)
-{
-    struct hti_directory *dir = node->directory;
-    const struct hti_dir_group *found;
-    struct hti_dir_key key;
-    size_t count = 0;
-    ht_ref *refs;
-
-    if (hti_dir_key_make(&key, scope, group) != HT_OK || hti_is_dead(node)) {
-        return 0;
-    }
-    pthread_mutex_lock(&dir->lock);
-    found = hti_dir_group_find(dir, &key);
-    refs = found != NULL ? hti_alloc(found->count * sizeof *refs) : NULL;
-    if (refs != NULL) {
-        count = found->count;
-        copy_by_node(found, refs);
-    }
-    pthread_mutex_unlock(&dir->lock);
-    if (count == 0) {
-        (void)hti_found_nobody(node);
-    }
-    count = hti_cast_many(node, view, refs, count);
-    hti_free(refs);
-    return count;
-}
-
-size_t ht_group_cast(ht_node *node,
-                     const char *scope,
-                     const char *group,
-                     const char *variant,
-                     const void *args,
-                     size_t args_len)
-{
-    struct hti_view view;
-
-    return hti_view_of((ht_ref){0}, variant, args, args_len, &view) == HT_OK
-               ? hti_group_cast(node, scope, group, &view)
-               : 0;
 }

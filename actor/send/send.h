@@ -26,16 +26,7 @@ ht_err hti_view_of_name(ht_node *node,
                         struct hti_view *ret_view);
 /* Casts to a local actor.  Fails with HT_ENOPROC, HT_EBUSY or HT_ENOMEM. */
 ht_err hti_cast_local(ht_node *node, const struct hti_view *view);
-/* Casts to each of the actors.  The actors of one node must be adjacent in to,
- * and the function sorts them.  Returns for how many the message was
- * accepted. */
-size_t
-hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count);
-/* ht_cast() and ht_group_cast() of a view. */
+/* Works like ht_cast() for a view. */
 ht_err hti_cast_view(ht_node *node, struct hti_view *view);
-size_t hti_group_cast(ht_node *node,
-                      const char *scope,
-                      const char *group,
-                      struct hti_view *view);
 
 #endif /* HTI_ACTOR_SEND_SEND_H */

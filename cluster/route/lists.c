@@ -170,16 +170,17 @@ static size_t release(const struct hti_link *link, ht_bytes numbers)
 static ht_err push(const struct hti_route *route,
                    struct hti_wire_cast cast,
                    uint64_t pair,
-                   ht_bytes pids)
+                   ht_bytes pids,
+                   enum hti_room room)
 {
-    /* With its lists it is one message, which an outbox that is at most half
-     * full accepts whatever its size is. */
-    enum hti_room room = hti_outbox_is_writable(route->outbox)
-                             ? HTI_ROOM_FORWARD
-                             : HTI_ROOM_CAST;
     uint8_t numbers[HTI_LISTS_MAX * HTI_LIST_NUMBER_BYTES];
     ht_err err = HT_OK;
 
+    /* With its lists it is one message, which an outbox that is at most half
+     * full accepts whatever its size is. */
+    if (hti_outbox_is_writable(route->outbox)) {
+        room = HTI_ROOM_FORWARD;
+    }
     cast.to_lists = (ht_bytes){numbers, 0};
     for (size_t at = 0, len; err == HT_OK && at < pids.len; at += len) {
         const uint8_t *rest = (const uint8_t *)pids.data + at;
@@ -214,7 +215,8 @@ static ht_err push(const struct hti_route *route,
 ht_err hti_lists_cast(const struct hti_route *route,
                       const struct hti_wire_cast *cast,
                       uint64_t pair,
-                      ht_bytes pids)
+                      ht_bytes pids,
+                      enum hti_room room)
 {
     struct hti_link *link = route->link;
     ht_err err = HT_ENOMEM;
@@ -226,7 +228,7 @@ ht_err hti_lists_cast(const struct hti_route *route,
     if (link->sent_lists != NULL) {
         link->sent_lists->largest_cast =
             MAX(link->sent_lists->largest_cast, pids.len);
-        err = push(route, *cast, pair, pids);
+        err = push(route, *cast, pair, pids, room);
     }
     pthread_mutex_unlock(&link->lists_lock);
     return err;

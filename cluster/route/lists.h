@@ -41,7 +41,8 @@ static inline bool hti_has_lists(const struct hti_link *link)
 ht_err hti_lists_cast(const struct hti_route *route,
                       const struct hti_wire_cast *cast,
                       uint64_t pair,
-                      ht_bytes pids);
+                      ht_bytes pids,
+                      enum hti_room room);
 
 /* Only the link's loop may call the functions below. */
 

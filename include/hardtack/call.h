@@ -123,8 +123,8 @@ typedef struct ht_dest {
  *
  * With to->all, every target is tried, and those that have ended or are not
  * connected are skipped.  The result is the first other error, or HT_ENOPROC if
- * all targets were skipped.  The message is transmitted once for each target,
- * so ht_group_cast() is cheaper for a large group.
+ * all targets were skipped.  The message is transmitted only once to each
+ * Hardtack node, however many targets that node has.
  */
 HT_API HT_MUSTUSE ht_err ht_cast_to(ht_node *node,
                                     const ht_dest *to,

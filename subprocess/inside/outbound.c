@@ -9,8 +9,6 @@
 #include "typed/erlang/term_pb.h"
 #include "typed/service_codec.h"
 
-#define TARGETS_MAX 512 /* of one record */
-
 /* Casts with HTI_PUSH_PAST_LINK may exceed each limit by this much. */
 #define EXCESS_BYTES (4 * HTI_WIRE_BYTES_BUSY)
 
@@ -221,29 +219,32 @@ static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
 
 static size_t on_cast_many(void *arg,
                            const struct hti_view *view,
-                           const ht_ref *to,
-                           size_t count)
+                           ht_ref *to,
+                           size_t count,
+                           ht_err *ret_why)
 {
     struct hti_uplink *uplink = arg;
-    uint64_t pids[TARGETS_MAX];
-    size_t accepted = 0, at = 0;
+    struct hti_record record = {
+        .kind = HTI_RECORD_CAST,
+        .flags = HTI_TO_MANY | (hti_sender_waits ? HTI_AS_WAITING : 0)};
+    size_t excess = view->push == HTI_PUSH_SHARED_PAST_LINK ? EXCESS_BYTES : 0;
+    uint64_t *pids = hti_alloc(count * sizeof(*pids));
+    ht_err err = pids != NULL ? admit(uplink, to->node, excess) : HT_ENOMEM;
+    size_t n = 0;
 
-    while (at < count && admit(uplink, to->node, 0) == HT_OK) {
-        struct hti_record record = {.kind = HTI_RECORD_CAST,
-                                    .flags = HTI_TO_MANY};
-        size_t n = 0;
-
-        for (; at < count && n < TARGETS_MAX; at++) {
-            if (!is_full(uplink, to[at], (ht_bytes){0}, 0)) {
-                pids[n++] = to[at].pid;
-            }
-        }
-        record.name = (ht_bytes){pids, n * sizeof(pids[0])};
-        if (n > 0 && send_message(uplink, &record, to->node, view) == HT_OK) {
-            accepted += n;
+    for (size_t i = 0; err == HT_OK && i < count; i++) {
+        if (!is_full(uplink, to[i], (ht_bytes){0}, 0)) {
+            pids[n] = to[i].pid;
+            hti_refs_swap(to, n++, i);
         }
     }
-    return accepted;
+    if (n > 0) {
+        record.name = (ht_bytes){pids, n * sizeof(*pids)};
+        err = send_message(uplink, &record, to->node, view);
+    }
+    hti_free(pids);
+    *ret_why = err == HT_OK && n < count ? HT_EBUSY : err;
+    return err == HT_OK ? n : 0;
 }
 
 static ht_err on_call(void *arg,

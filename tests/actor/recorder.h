@@ -78,10 +78,12 @@ static inline void on_grouped(void *arg,
 
 static inline size_t on_cast_many(void *arg,
                                   const struct hti_view *view,
-                                  const ht_ref *to,
-                                  size_t count)
+                                  ht_ref *to,
+                                  size_t count,
+                                  ht_err *ret_why)
 {
     (void)arg;
+    *ret_why = HT_OK;
     for (size_t i = 0; i < count; i++) {
         note(told, "cast %lu/%lu %.*s\n", (unsigned long)to->node,
              (unsigned long)to[i].pid, (int)view->variant.len,
@@ -90,10 +92,20 @@ static inline size_t on_cast_many(void *arg,
     return count;
 }
 
+static inline ht_err
+on_cast_one(void *arg, uint64_t peer, const struct hti_view *view)
+{
+    ht_err err;
+
+    (void)on_cast_many(arg, view, &(ht_ref){peer, view->to}, 1, &err);
+    return err;
+}
+
 static const struct hti_remote_ops peers = {.advertise = on_advertise,
                                             .withdraw = on_withdraw,
                                             .named = on_named,
                                             .grouped = on_grouped,
+                                            .cast = on_cast_one,
                                             .cast_many = on_cast_many};
 
 /* ---- actors ------------------------------------------------------------- */

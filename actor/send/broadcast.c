@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* broadcast.c - sorts the targets of a cast by node and pid, as the protocol
+ * requires, and sends the cast once to each node. */
+#include "actor/send/broadcast.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/event/enter.h"
+#include "actor/registry/groups.h"
+#include "actor/registry/notes.h"
+#include "actor/send/absence.h"
+#include "actor/send/send.h"
+
+#define RADIX 512u
+/* For fewer refs, qsort() is faster than a radix sort. */
+#define RADIX_REFS_MIN 64
+
+/* ---- sorting ------------------------------------------------------------ */
+
+enum field { BY_NODE, BY_PID };
+
+static inline uint64_t key_of(ht_ref ref, enum field field)
+{
+    return field == BY_NODE ? ref.node : ref.pid;
+}
+
+static int compare_refs(const void *a, const void *b)
+{
+    const ht_ref *x = a, *y = b;
+
+    return x->node != y->node ? (x->node > y->node) - (x->node < y->node)
+                              : (x->pid > y->pid) - (x->pid < y->pid);
+}
+
+/* Returns the bits in which the keys differ, or 0 if they are sorted. */
+static uint64_t bits_to_sort(const ht_ref *refs, size_t count, enum field field)
+{
+    uint64_t bits = 0;
+    bool is_sorted = true;
+
+    for (size_t i = 1; i < count; i++) {
+        bits |= key_of(refs[i - 1], field) ^ key_of(refs[i], field);
+        is_sorted &= key_of(refs[i - 1], field) <= key_of(refs[i], field);
+    }
+    return is_sorted ? 0 : bits;
+}
+
+/* Copies the refs in the order of one digit, with a stable counting sort. */
+static void copy_by_digit(
+    ht_ref *to, const ht_ref *from, size_t count, enum field field, int shift)
+{
+    size_t starts[RADIX + 1] = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        starts[(key_of(from[i], field) >> shift) % RADIX + 1]++;
+    }
+    for (size_t digit = 1; digit < RADIX; digit++) {
+        starts[digit] += starts[digit - 1];
+    }
+    for (size_t i = 0; i < count; i++) {
+        to[starts[(key_of(from[i], field) >> shift) % RADIX]++] = from[i];
+    }
+}
+
+/* Sorts in linear time, because joins and leaves shuffle a group.  Most bits
+ * are the same in all keys, and need no pass. */
+static void sort(ht_ref *refs, size_t count, enum field field)
+{
+    uint64_t bits = bits_to_sort(refs, count, field);
+    ht_ref *spare, *from = refs;
+
+    if (bits == 0) {
+        return;
+    }
+    spare = count >= RADIX_REFS_MIN ? hti_alloc(count * sizeof(*refs)) : NULL;
+    if (spare == NULL) {
+        qsort(refs, count, sizeof(*refs), compare_refs);
+        return;
+    }
+    while (bits != 0) {
+        ht_ref *to = from == refs ? spare : refs;
+        int shift = __builtin_ctzll(bits);
+
+        copy_by_digit(to, from, count, field, shift);
+        bits &= ~((uint64_t)(RADIX - 1) << shift);
+        from = to;
+    }
+    if (from != refs) {
+        memcpy(refs, from, count * sizeof(*refs));
+    }
+    hti_free(spare);
+}
+
+/* Local actors come first, and keep their order. */
+static void sort_targets(const ht_node *node, ht_ref *refs, size_t count)
+{
+    size_t at = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (hti_is_local(node, refs[i])) {
+            hti_refs_swap(refs, at++, i);
+        }
+    }
+    if (at < count) {
+        sort(refs + at, count - at, BY_NODE);
+    }
+    for (size_t n; at < count; at += n) {
+        n = hti_refs_on_first_node(refs + at, count - at);
+        sort(refs + at, n, BY_PID);
+    }
+}
+
+size_t hti_refs_on_first_node(const ht_ref *refs, size_t count)
+{
+    size_t n = 1;
+
+    while (n < count && refs[n].node == refs->node) {
+        n++;
+    }
+    return n;
+}
+
+/* ---- sending ------------------------------------------------------------ */
+
+/* Returns how many of the first targets can share a copy.  A peer ends the link
+ * if one copy names an actor twice. */
+static size_t count_sharing(ht_node *node, const ht_ref *to, size_t count)
+{
+    size_t n = 1;
+
+    if (hti_is_local(node, *to) || to->node == 0 || to->pid == 0 ||
+        node->remote == NULL || hti_is_dead(node)) {
+        return 1;
+    }
+    while (n < count && to[n].node == to->node && to[n].pid > to[n - 1].pid) {
+        n++;
+    }
+    return n;
+}
+
+/* Has the results of hti_remote_ops.cast_many. */
+static size_t cast_copy(ht_node *node,
+                        struct hti_view *view,
+                        ht_ref *to,
+                        size_t count,
+                        ht_err *ret_why)
+{
+    size_t accepted;
+
+    view->node = to->node;
+    view->to = count == 1 ? to->pid : 0;
+    if (count == 1) {
+        *ret_why = hti_cast_view(node, view);
+        return *ret_why == HT_OK;
+    }
+    view->from = hti_sender(node).pid;
+    accepted =
+        node->remote->cast_many(node->remote_arg, view, to, count, ret_why);
+    if (*ret_why == HT_EBUSY) {
+        ht_ref whom = {to->node, count - accepted == 1 ? to[accepted].pid : 0};
+
+        hti_refusals_add(node, count - accepted, whom, (ht_bytes){0},
+                         view->variant);
+    }
+    return accepted;
+}
+
+struct hti_broadcast
+hti_broadcast(ht_node *node, struct hti_view view, ht_ref *to, size_t count)
+{
+    struct hti_broadcast result = {0};
+
+    sort_targets(node, to, count);
+    for (size_t at = 0, n; at < count; at += n) {
+        size_t accepted;
+        ht_err why;
+
+        n = count_sharing(node, to + at, count - at);
+        accepted = cast_copy(node, &view, to + at, n, &why);
+        result.accepted += accepted;
+        if (why == HT_EBUSY) {
+            memmove(to + result.busy, to + at + accepted,
+                    (n - accepted) * sizeof(*to));
+            result.busy += n - accepted;
+        } else if (result.err == HT_OK && why != HT_ENOPROC &&
+                   why != HT_ENOCONN) {
+            result.err = why;
+        }
+    }
+    if (result.accepted == 0 && result.busy == 0) {
+        (void)hti_found_nobody(node);
+    }
+    return result;
+}
+
+size_t hti_group_cast(ht_node *node,
+                      const char *scope,
+                      const char *group,
+                      const struct hti_view *view)
+{
+    struct hti_directory *dir = node->directory;
+    const struct hti_dir_group *found;
+    struct hti_dir_key key;
+    size_t count = 0;
+    ht_ref *refs;
+
+    if (hti_dir_key_make(&key, scope, group) != HT_OK || hti_is_dead(node)) {
+        return 0;
+    }
+    pthread_mutex_lock(&dir->lock);
+    found = hti_dir_group_find(dir, &key);
+    refs = found != NULL ? hti_alloc(found->count * sizeof *refs) : NULL;
+    if (refs != NULL) {
+        count = found->count;
+        memcpy(refs, found->refs, count * sizeof *refs);
+    }
+    pthread_mutex_unlock(&dir->lock);
+    count = hti_broadcast(node, *view, refs, count).accepted;
+    hti_free(refs);
+    return count;
+}
+
+size_t ht_group_cast(ht_node *node,
+                     const char *scope,
+                     const char *group,
+                     const char *variant,
+                     const void *args,
+                     size_t args_len)
+{
+    struct hti_view view;
+
+    return hti_view_of((ht_ref){0}, variant, args, args_len, &view) == HT_OK
+               ? hti_group_cast(node, scope, group, &view)
+               : 0;
+}
