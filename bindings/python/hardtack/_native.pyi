@@ -189,6 +189,9 @@ def destination(
     retry: int,
     /,
 ) -> Destination: ...
+def destination_of_all(bridge: Bridge, refs: bytes, /) -> Destination:
+    """Returns a destination for casts to all these actors, which are packed with WIRE_REF."""
+
 def locate(bridge: Bridge, to: Destination, /) -> bytes:
     """Identifies an actor that has the destination's service.  It is empty if none is known."""
 

@@ -5,12 +5,14 @@ import asyncio
 import contextlib
 import contextvars
 import functools
+import struct
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable
 from typing import TYPE_CHECKING, Any, Generic
 
 from . import _native, described, errors, service
 from .actors import Actor
+from .exits import WIRE_REF
 from .link import INFINITE, Link, current, translated
 from .schema import Ref
 from .service import MethodType, ServiceType
@@ -30,6 +32,7 @@ SERVICES_MAX = 4096  # actors whose descriptions a node remembers
 CAST_MS, CAST_PAUSE_MAX = 5000, 0.02  # how long a cast waits for room, and its longest pause in seconds
 BUSY, END_OF_STREAM = errors.number(errors.Busy), errors.number(errors.Closed)
 CALL = _native.CALL
+BUSY_REF = struct.Struct("8xQ")  # reads the pid of an ht_ref
 FOUND_HERE = (":", "global:")  # begin the targets that are described by the ref which this node finds for them
 
 
@@ -99,6 +102,8 @@ class Target:
         self.tries, self.retry = tries, retry  # for each of those members
         self.entity_type = label.partition("/")[0] if by_name and is_entity(label) else None
         self._latest: ServiceType | None = None
+        # The members' services, by node and pid.  A group can be larger than the link's cache.
+        self._described: dict[bytes, dict[int, ServiceType]] = {}
 
     def locate(self) -> bytes:
         try:
@@ -153,11 +158,115 @@ class Target:
                 del link.services[next(iter(link.services))]
         return found
 
-    def members(self) -> list["Target"]:
+    def members(self) -> tuple[list[tuple[bytes, int]], dict[bytes, list[int]]]:
+        """Returns the node and the pid of each member, and also the pids by node."""
         with translated(self.label):
-            refs = [Ref(*row) for row in _native.members(self.link.bridge, self.group or "")]
-        places = {ref: self.link.destination(ref, tries=self.tries, retry=self.retry) for ref in refs}
-        return [Target(self.link, to, repr(ref), self.fixed, self.ms) for ref, to in places.items()]
+            rows = _native.members(self.link.bridge, self.group or "")
+        by_node: dict[bytes, list[int]] = {}
+        for instance, pid in rows:
+            by_node.setdefault(instance, []).append(pid)
+        self._described = {instance: known for instance, known in self._described.items() if instance in by_node}
+        return rows, by_node
+
+    def member(self, ref: Ref, fixed: ServiceType | None) -> "Target":
+        to = self.link.destination(ref, tries=self.tries, retry=self.retry)
+        return Target(self.link, to, repr(ref), fixed, self.ms)
+
+    async def by_service(self, instance: bytes, pids: list[int]) -> dict[ServiceType | BaseException, list[int]]:
+        """Divides members of one node by their service, or by the error that their description has ended with."""
+        if self.fixed is not None:
+            return {self.fixed: pids}
+        known = self._described.get(instance, {})
+        found: dict[int, ServiceType | BaseException] = {pid: known[pid] for pid in pids if pid in known}
+        asked = {}
+        for pid in pids:
+            if pid not in found:
+                member = self.member(Ref(instance, pid), None)
+                if (key := member.locate()) in self.link.services:
+                    found[pid] = self.link.services[key]
+                else:
+                    asked[pid] = member.service(key)
+        found.update(zip(asked, await asyncio.gather(*asked.values(), return_exceptions=True), strict=True))
+        self._described[instance] = {pid: one for pid, one in found.items() if isinstance(one, ServiceType)}
+        parts: dict[ServiceType | BaseException, list[int]] = {}
+        for pid in pids:
+            parts.setdefault(found[pid], []).append(pid)
+        return parts
+
+
+class Patience:
+    """Paces the tries of a cast that waits for room."""
+
+    __slots__ = ("_end", "_pause", "verb")
+
+    def __init__(self, ms: int) -> None:
+        self._end, self._pause, self.verb = time.monotonic() + (ms or CAST_MS) / 1000, 0.001, _native.OFFER
+
+    async def wait(self) -> bool:
+        """Pauses before the next try.  Returns False if the last try has been made."""
+        if self.verb == _native.CAST:
+            return False
+        await asyncio.sleep(self._pause)
+        self._pause = min(2 * self._pause, CAST_PAUSE_MAX)
+        if time.monotonic() > self._end:
+            self.verb = _native.CAST
+        return True
+
+
+class Broadcast:
+    """One message to all members of a group.  Members with the same node and service share one copy of a cast."""
+
+    def __init__(self, target: Target, name: str, args: tuple[Any, ...], fields: dict[str, Any], casts: bool) -> None:
+        self._target, self._name, self._args, self._fields, self._casts = target, name, args, fields, casts
+        self._results: dict[tuple[bytes, int], Any] = {}
+
+    async def send(self) -> list[Any]:
+        """Returns the result or the exception for each member."""
+        rows, by_node = self._target.members()
+        await asyncio.gather(*(self._send_to_node(instance, pids) for instance, pids in by_node.items()))
+        return [self._results.get(row) for row in rows]
+
+    def _note(self, instance: bytes, pids: list[int], result: Any) -> None:
+        if result is not None:
+            self._results.update(((instance, pid), result) for pid in pids)
+
+    async def _send_to_node(self, instance: bytes, pids: list[int]) -> None:
+        sends: list[tuple[list[int], Awaitable[Any]]] = []
+        for found, part in (await self._target.by_service(instance, pids)).items():
+            if isinstance(found, BaseException):
+                self._note(instance, part, found)
+            elif method := self._cast_of(found):
+                sends.append((part, self._cast(instance, part, method)))
+            else:
+                sends += (([pid], self._send_to_one(Ref(instance, pid), found)) for pid in part)
+        results = await asyncio.gather(*(send for _, send in sends), return_exceptions=True)
+        for (part, _), result in zip(sends, results, strict=True):
+            self._note(instance, part, result)
+
+    def _cast_of(self, found: ServiceType) -> MethodType | None:
+        try:
+            method = found.method(self._name)
+        except AttributeError:
+            return None  # _send_to_one() reports it for each member.
+        return method if method.is_cast else None
+
+    async def _send_to_one(self, ref: Ref, found: ServiceType) -> Any:
+        method = Method(self._target.member(ref, found), self._name)
+        return await (method.cast if self._casts else method)(*self._args, **self._fields)
+
+    async def _cast(self, instance: bytes, pids: list[int], method: MethodType) -> None:
+        target, link = self._target, self._target.link
+        data, patience = method.encode_request(self._args, self._fields), Patience(target.ms)
+        while True:
+            with translated(target.label):
+                to = _native.destination_of_all(link.bridge, b"".join(WIRE_REF.pack(instance, pid) for pid in pids))
+            code, reason = await link.ask(patience.verb, to, method, data)
+            if code == BUSY and reason:
+                pids, reason = [pid for (pid,) in BUSY_REF.iter_unpack(reason)], b""
+            if code != BUSY or not await patience.wait():
+                break
+        for pid in pids if code else ():
+            self._results[instance, pid] = errors.from_code(code, reason, f"{method.name} of {Ref(instance, pid)!r}")
 
 
 class Method:
@@ -182,14 +291,11 @@ class Method:
         assert self._type is not None
         return self._type
 
-    def _of_members(self) -> list["Method"]:
-        return [Method(member, self._name) for member in self._target.members()]
-
     async def __call__(self, /, *args: Any, **fields: Any) -> Any:
         """Calls the method and returns its result."""
         target = self._target
         if target.group is not None:
-            return await asyncio.gather(*(m(*args, **fields) for m in self._of_members()), return_exceptions=True)
+            return await Broadcast(target, self._name, args, fields, casts=False).send()
         method = self._type
         if method is None or target.link.hosted or (target.fixed is None and target.locate() != self._key):
             method = await self._find()
@@ -206,24 +312,18 @@ class Method:
         """Sends the message, and returns when it is on its way.  It waits for room in a full mailbox."""
         target = self._target
         if target.group is not None:
-            for result in await asyncio.gather(
-                *(m.cast(*args, **fields) for m in self._of_members()), return_exceptions=True
-            ):
+            for result in await Broadcast(target, self._name, args, fields, casts=True).send():
                 if isinstance(result, BaseException) and not isinstance(result, errors.NoActor | errors.NotConnected):
                     raise result
             return
         method = await self._find()
         if not method.is_cast and target.entity_type is None:
             raise TypeError(f"{method.name} of {target.label} has an answer, so it must be called")
-        data, pause = method.encode_request(args, fields), 0.001
-        end = time.monotonic() + (target.ms or CAST_MS) / 1000
+        data, patience = method.encode_request(args, fields), Patience(target.ms)
         while True:
-            is_last = time.monotonic() > end
-            code, reason = await target.link.ask(_native.CAST if is_last else _native.OFFER, target.to, method, data)
-            if code != BUSY or is_last:
+            code, reason = await target.link.ask(patience.verb, target.to, method, data)
+            if code != BUSY or not await patience.wait():
                 break
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, CAST_PAUSE_MAX)
         if code:
             raise errors.from_code(code, reason, f"{method.name} of {target.label}")
 

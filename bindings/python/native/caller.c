@@ -74,6 +74,19 @@ static void dest_free(PyObject *capsule)
     hti_dest_free(PyCapsule_GetPointer(capsule, DEST_CAPSULE));
 }
 
+static PyObject *dest_capsule(const ht_dest *to)
+{
+    ht_dest *copy = hti_dest_copy(to);
+    PyObject *capsule = copy != NULL
+                            ? PyCapsule_New(copy, DEST_CAPSULE, dest_free)
+                            : PyErr_NoMemory();
+
+    if (capsule == NULL) {
+        hti_dest_free(copy);
+    }
+    return capsule;
+}
+
 int htpy_to_dest(PyObject *capsule, void *ret_dest)
 {
     *(ht_dest **)ret_dest = PyCapsule_GetPointer(capsule, DEST_CAPSULE);
@@ -102,11 +115,10 @@ PyObject *htpy_destination(PyObject *module, PyObject *args)
 {
     const char *text, *key, *mistake;
     struct htpy_bridge *bridge;
-    ht_dest to = {0}, *copy;
+    ht_dest to = {0};
     struct htpy_far_ref far;
     ht_target target;
     Py_ssize_t key_len;
-    PyObject *capsule;
 
     (void)module;
     if (!PyArg_ParseTuple(args, "O&zzy#Kz#II", htpy_to_bridge, &bridge, &text,
@@ -124,12 +136,39 @@ PyObject *htpy_destination(PyObject *module, PyObject *args)
         to.route =
             (ht_route){.by = HT_BY_KEY, .key = key, .key_len = (size_t)key_len};
     }
-    copy = hti_dest_copy(&to);
-    capsule = copy != NULL ? PyCapsule_New(copy, DEST_CAPSULE, dest_free)
-                           : PyErr_NoMemory();
-    if (capsule == NULL) {
-        hti_dest_free(copy);
+    return dest_capsule(&to);
+}
+
+PyObject *htpy_destination_of_all(PyObject *module, PyObject *args)
+{
+    struct hti_bytes refs = {0};
+    struct htpy_bridge *bridge;
+    struct htpy_wire_ref wire;
+    const char *packed;
+    PyObject *capsule;
+    Py_ssize_t len;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&y#", htpy_to_bridge, &bridge, &packed,
+                          &len) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
     }
+    for (size_t i = 0; i < (size_t)len / sizeof(wire); i++) {
+        ht_ref ref = {0};
+
+        memcpy(&wire, packed + i * sizeof(wire), sizeof(wire));
+        (void)hti_rt_ref_in(bridge->node, wire.instance, wire.pid, &ref);
+        hti_bytes_put(&refs, &ref, sizeof(ref));
+    }
+    htpy_leave(bridge);
+    capsule =
+        refs.failed
+            ? PyErr_NoMemory()
+            : dest_capsule(&(ht_dest){.refs = (void *)refs.data,
+                                      .refs_count = refs.len / sizeof(ht_ref),
+                                      .all = true});
+    hti_bytes_fini(&refs);
     return capsule;
 }
 
@@ -311,6 +350,24 @@ static void open_request(ht_actor *self, const struct request *r)
     }
 }
 
+/* The data of HT_EBUSY has an ht_ref for each target that had no room. */
+static void offer_to_all(ht_node *node, const struct request *r)
+{
+    struct hti_bytes busy = {0};
+    ht_err err = hti_dest_offer_all(node, r->to, r->data, r->args,
+                                    r->verb == HTPY_CAST, &busy);
+    struct htpy_event *event = htpy_event_new(
+        (struct htpy_event){.kind = HTPY_REPLY, .id = r->token, .code = err},
+        busy.data, err == HT_EBUSY ? busy.len : 0);
+
+    if (event != NULL) {
+        htpy_queue_push(&r->head.bridge->queue, event);
+    } else {
+        refuse(r, HT_ENOMEM);
+    }
+    hti_bytes_fini(&busy);
+}
+
 static ht_err run_request(ht_actor *self, void *letter)
 {
     struct request *r = letter;
@@ -320,7 +377,9 @@ static ht_err run_request(ht_actor *self, void *letter)
         (void)ht_trace_set(&r->trace);
     }
     ht_send_vouched(r->is_vouched);
-    if (r->verb == HTPY_OFFER || r->verb == HTPY_CAST) {
+    if (r->to->all) {
+        offer_to_all(ht_actor_node(self), r);
+    } else if (r->verb == HTPY_OFFER || r->verb == HTPY_CAST) {
         refuse(r, hti_dest_offer(ht_actor_node(self), r->to, r->data, r->args,
                                  r->verb == HTPY_CAST));
     } else {
