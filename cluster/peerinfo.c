@@ -187,8 +187,10 @@ static const ht_metric link_table[] = {
     {"hardtack_peer_busy_seconds",
      "How long an actor there has not moved on, as of the last heartbeat.",
      HT_SECONDS, AT(busy_us)},
-    {"hardtack_peer_queued", "About how many messages wait there.", HT_GAUGE,
-     AT(info.queued)},
+    {"hardtack_peer_queued",
+     "Actors that wait to run there, and messages that wait for pools or slow "
+     "handlers.",
+     HT_GAUGE, AT(info.queued)},
     {"hardtack_peer_sent_frames_total", "Frames sent.", HT_COUNTER,
      AT(info.sent_frames)},
     {"hardtack_peer_sent_bytes_total", "Bytes sent.", HT_COUNTER,

@@ -226,6 +226,7 @@ struct hti_directory {
     struct hti_dir_met *met; /* see guests.c */
     /* A subprocess is applying a change that its parent has reported. */
     bool copying;
+    uint64_t rolls; /* how many random numbers the routes have used */
 };
 
 static inline bool hti_dir_has_slashes(struct hti_directory *dir)

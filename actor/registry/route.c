@@ -216,16 +216,24 @@ static struct candidate candidate_of(const struct hti_dir_member *m)
                               !is_near(m->actor->peer, HT_NEAR_ZONE)};
 }
 
+/* Returns pseudorandom bits.  The host's random source may make a system call,
+ * which would hold up all threads that wait for the directory lock. */
+static uint64_t roll(ht_node *node)
+{
+    return hti_hash_alike(&node->hash_key, sizeof node->hash_key,
+                          node->directory->rolls++);
+}
+
 /* Two different ones, if there are two: the first near, the second anywhere. */
 static void
 draw(ht_node *node, const struct choice *choice, struct candidate two[2])
 {
     const struct hti_dir_group *group = choice->group;
     const struct hti_dir_member *first;
-    uint32_t dice[2];
+    uint64_t bits = roll(node);
+    uint32_t dice[2] = {(uint32_t)bits, (uint32_t)(bits >> 32)};
     size_t second;
 
-    node->host->random(node->host_arg, dice, sizeof dice);
     first = group->members[dice[0] % choice->count];
     two[0] = two[1] = candidate_of(first);
     if (choice->end > 1) {
@@ -272,6 +280,11 @@ static ht_err choose(ht_node *node,
 
     switch (route->by) {
     case HT_BY_TURN:
+        /* The first turn is random.  Otherwise all clients that make only one
+         * call would choose the same member. */
+        if (group->turn == 0) {
+            group->turn = (uint32_t)roll(node);
+        }
         ret[0].ref = group->refs[group->turn++ % choice.count];
         break;
     case HT_BY_KEY:

@@ -1153,11 +1153,12 @@ HT_API size_t ht_group_local_members(ht_node *node,
                                      size_t max);
 /** How one member of a group is chosen for a message. */
 typedef enum ht_route_by {
-    /* The members are chosen round-robin. */
+    /* The members are chosen round-robin, from a random start. */
     HT_BY_TURN,
     /* A key selects the member; all nodes choose the same member for a key. */
     HT_BY_KEY,
-    /* Two members are compared, and the less loaded member is chosen. */
+    /* Two members are compared, and the less loaded member is chosen.  Use it
+     * for calls and for pools; see ht_group_route(). */
     HT_BY_LOAD,
 } ht_route_by;
 
@@ -1197,8 +1198,9 @@ typedef struct ht_route {
  * mutual exclusion.
  *
  * With HT_BY_LOAD, the load of a local member is the length of its mailbox.
- * The load of a remote member is estimated from the mailbox lengths in its
- * node's last heartbeat and from this node's open calls to that node.
+ * The load of a remote member is that of its node: this node's open calls to
+ * it, and what its last heartbeat has reported (ht_peer_info.queued).  That
+ * usually omits the backlog of a plain actor, so casts do not avoid a busy one.
  *
  * Returns HT_ENOENT if the group is empty.  Only routing by key can return
  * HT_ENOMEM.

@@ -643,8 +643,8 @@ typedef struct ht_peer_info {
     /* True if the peer has announced that it is shutting down. */
     bool leaving;
     /* The peer's load, as of its last heartbeat.  busy_ms is how long an actor
-     * there has made no progress, and `queued` is roughly how many messages are
-     * waiting there. */
+     * there has made no progress, and `queued` counts the actors that wait to
+     * run there, and the messages that wait for pools or slow handlers. */
     uint64_t busy_ms, queued;
     /* The number of the peer's actors whose mailboxes are full. */
     uint64_t full_actors;

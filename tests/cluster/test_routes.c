@@ -181,4 +181,30 @@ TEST(test_what_is_no_route)
     pipe_free(w);
 }
 
+/* Returns the set of members that new clients choose first. */
+static unsigned first_choices(void)
+{
+    unsigned chosen = 0;
+
+    memset(nodes, 0, sizeof(nodes));
+    w = pipe_new(3);
+    start(0, NULL);
+    for (unsigned i = 0; i < 30; i++) {
+        struct pipe_node *client =
+            pipe_start(w, "client", &(struct pipe_opts){.hidden = true});
+
+        CHECK_OK(pipe_connect(client, "a:1", NULL, true, NULL, NULL));
+        pipe_run(w, 10);
+        chosen |= 1u << choose(client, &(ht_route){.by = HT_BY_TURN});
+        pipe_stop(client);
+    }
+    pipe_free(w);
+    return chosen;
+}
+
+TEST(test_clients_that_choose_once_use_all_members)
+{
+    assert_int_equal(first_choices(), (1u << EACH) - 1);
+}
+
 CHECK_MAIN(NULL, NULL)
