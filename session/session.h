@@ -60,7 +60,10 @@ enum hti_capability {
     HTI_CAP_USERS = 1 << 8,     /* knows metadata that names a gateway's user */
     HTI_CAP_LISTS = 1 << 9,     /* keeps lists of targets for casts */
     HTI_CAP_VOUCHING = 1 << 10, /* knows metadata that vouches for a message */
+    HTI_CAP_MANY_GROUPS = 1 << 11, /* keeps more than HTI_OLD_GROUPS_MAX */
 };
+/* Releases up to 0.5.0 keep only so many groups of one peer. */
+#define HTI_OLD_GROUPS_MAX 65536u
 enum hti_hello_flag {
     HTI_HELLO_HIDDEN = 1 << 0, /* a client: do not announce or redial it */
 };

@@ -22,8 +22,10 @@
 /* The longest name, scope or group, without the NUL. */
 #define HTI_NAME_BYTES_MAX 255
 
-/* Events of groups and nodes that wait in one mailbox.  More are dropped, and
- * counted. */
+/* So many events of groups and nodes may wait in one mailbox, and two more for
+ * each membership that the directory had at its peak.  So a watcher misses
+ * nothing even if all members come and go at once.  Further events are dropped,
+ * and counted. */
 #define HTI_GROUP_EVENTS_MAX 65536
 
 struct hti_directory;

@@ -58,6 +58,11 @@ size_t ht_group_local_members(ht_node *node,
     return members_copy(node, scope, group, true, ret_refs, max);
 }
 
+size_t hti_rt_announced_groups(ht_node *node)
+{
+    return node->directory->known_groups;
+}
+
 void ht_group_each(ht_node *node,
                    void (*fn)(const char *scope,
                               const char *group,

@@ -277,7 +277,7 @@ local_enter(struct hti_directory *dir, struct hti_dir_member *m, bool known)
 {
     struct hti_dir_group *group = m->key.group;
 
-    dir->use.groups += group->ends[HTI_RANK_HERE] == 1;
+    dir->known_groups += known && group->known_count == 0;
     m->known = known;
     group->known_count += m->known;
     hti_dir_index(&group->keys[m->known], m);
@@ -291,7 +291,7 @@ static void local_leave(struct hti_directory *dir,
 {
     struct hti_dir_group *group = m->key.group;
 
-    dir->use.groups -= group->ends[HTI_RANK_HERE] == 0;
+    dir->known_groups -= m->known && group->known_count == 1;
     group->known_count -= m->known;
     hti_keys_remove(&group->keys[m->known], m->points);
     hti_dir_reseat(group, NULL, dir->node->name);
@@ -317,16 +317,12 @@ static ht_err check_limits(struct hti_directory *dir,
                            bool is_pg)
 {
     const struct hti_dir_use *use = use_of(dir, actor);
-    bool first = actor->peer == NULL
-                     ? group->ends[HTI_RANK_HERE] == 0
-                     : hti_dir_share_find(dir, group, actor->peer) == NULL;
 
     if (is_pg) {
         return has_room_for_pg(dir, group, use) ? HT_OK : HT_ETOOBIG;
     }
     if (actor->members_count < HTI_GROUPS_OF_ACTOR_MAX &&
-        use->memberships < use->memberships_max &&
-        (!first || use->groups < HTI_GROUPS_MAX)) {
+        use->memberships < use->memberships_max) {
         return HT_OK;
     }
     return actor->peer == NULL ? HT_EBUSY : HT_ETOOBIG;
@@ -374,6 +370,9 @@ static ht_err member_add(struct hti_directory *dir,
     LIST_INSERT_HEAD(&actor->members, m, of_actor);
     actor->members_count++;
     use_of(dir, actor)->memberships++;
+    if (++dir->memberships > dir->memberships_peak) {
+        dir->memberships_peak = dir->memberships;
+    }
     m->index = (uint32_t)group->count++;
     m->rank = HTI_RANK_SPARE_FAR;
     set_rank(m, rank_of(m));
@@ -393,6 +392,7 @@ static void member_remove(struct hti_directory *dir,
     LIST_REMOVE(m, of_actor);
     m->actor->members_count--;
     use_of(dir, m->actor)->memberships--;
+    dir->memberships--;
     set_rank(m, HTI_RANK_SPARE_FAR);
     (void)group_fill(group, m->index, --group->count);
     if (m->share != NULL) {

@@ -68,7 +68,7 @@ struct hti_dir_actor {
 /* How many memberships the actors of a node have, for the limits. */
 struct hti_dir_use {
     size_t memberships, memberships_max;
-    size_t groups; /* with at least one of the actors */
+    size_t groups; /* with at least one of the actors; only of a peer */
 };
 
 /* Another node: its names, and its actors that are in groups. */
@@ -212,6 +212,8 @@ struct hti_directory {
     struct hti_dir_share *shares;
     struct hti_dir_topic *topics;
     struct hti_dir_watch *watches;
+    size_t memberships, memberships_peak; /* of all nodes */
+    _Atomic size_t known_groups;          /* those whose known_count is not 0 */
     size_t told_names;
     struct hti_dir_use use;    /* of the actors here */
     uint64_t changes;          /* so far */

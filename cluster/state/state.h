@@ -275,6 +275,7 @@ struct hti_link {
     _Atomic bool detached;    /* it was attached, and no longer is */
     bool sync_due;            /* attached, but the sync block is not sent yet */
     bool told_ready;          /* the event was emitted */
+    bool warned_of_groups;    /* HT-NODE-GROUPS was logged */
     bool has_ended;           /* link_end() was called */
     bool peer_ends;           /* the peer ends the link with this connection */
     enum {

@@ -1122,7 +1122,6 @@ HT_API ht_ref ht_target_find(ht_node *node, const ht_target *target);
  * if one of these limits is reached:
  *
  *   4096     groups for one actor
- *   65,536   different groups for all actors of a node
  *   524,288  memberships for all actors of a node
  */
 HT_API HT_MUSTUSE ht_err ht_group_join(ht_node *node,

@@ -18,6 +18,10 @@ extern "C" {
  * gets one HT_EVENT_GROUP with `joined` set for each matching group that has
  * members.  No change is missed or reported twice.  A further call reports the
  * present members again.  ht_group_demonitor() ends the subscription.
+ *
+ * The mailbox has room for the events of all members, even if whole nodes come
+ * and go.  Only an actor that falls behind lasting changes loses events.  Call
+ * ht_monitor_drops() to be told of that.
  */
 HT_API HT_MUSTUSE ht_err ht_group_follow(ht_actor *self,
                                          const char *scope,

@@ -137,28 +137,6 @@ TEST(test_groups_of_an_actor_are_bounded)
     CHECK_OK(ht_group_join(node, NULL, "more", a));
 }
 
-/* Groups count once, whoever is in them; the last member makes room. */
-TEST(test_groups_of_a_node_are_bounded)
-{
-    ht_ref first = spawn(), a = first;
-    char name[16];
-
-    for (int i = 0; i < HTI_GROUPS_MAX; i++) {
-        if (i % HTI_GROUPS_OF_ACTOR_MAX == 0 && i > 0) {
-            CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &plain}, &a));
-        }
-        snprintf(name, sizeof(name), "%d", i);
-        CHECK_OK(ht_group_join(node, NULL, name, a));
-    }
-    a = spawn();
-    CHECK_ERR(ht_group_join(node, NULL, "more", a), HT_EBUSY);
-    CHECK_OK(ht_group_join(node, NULL, "1", a));
-    CHECK_OK(ht_group_leave(node, NULL, "1", a));
-    CHECK_ERR(ht_group_join(node, NULL, "more", a), HT_EBUSY);
-    end(first);
-    CHECK_OK(ht_group_join(node, NULL, "more", a));
-}
-
 TEST(test_an_actor_that_left_everything_stays_advertised)
 {
     ht_ref a = spawn();

@@ -38,22 +38,16 @@ join_by(const struct hti_announcer *by, uint64_t group, uint64_t pid)
 }
 
 /* As an own node's actors are. */
-TEST(test_groups_of_other_nodes_are_bounded)
+TEST(test_groups_of_a_remote_actor_are_bounded)
 {
     const struct hti_announcer by = announcer(PEER);
-    uint64_t group = 0, pid = 0;
 
-    while (group < HTI_GROUPS_MAX) {
-        pid += group % HTI_GROUPS_OF_ACTOR_MAX == 0;
-        CHECK_OK(join_by(&by, ++group, pid));
+    for (uint64_t group = 1; group <= HTI_GROUPS_OF_ACTOR_MAX; group++) {
+        CHECK_OK(join_by(&by, group, 1));
     }
-    CHECK_ERR(join_by(&by, 1, pid), HT_ETOOBIG); /* one actor's groups */
-    CHECK_ERR(join_by(&by, group + 1, pid + 1), HT_ETOOBIG);
-    CHECK_OK(join_by(&by, group, pid + 1));
-    CHECK_OK(join_by(&by, group, pid + 1)); /* it is in */
-    /* The last member gone, there is room for another group. */
-    hti_rt_group_leave_all(node, (ht_ref){PEER, 1});
-    CHECK_OK(join_by(&by, group + 1, pid + 1));
+    CHECK_ERR(join_by(&by, 0, 1), HT_ETOOBIG);
+    CHECK_OK(join_by(&by, 1, 1)); /* it is in */
+    CHECK_OK(join_by(&by, 0, 2));
 }
 
 TEST(test_memberships_of_other_nodes_are_bounded)
@@ -394,7 +388,7 @@ TEST(test_a_watcher_that_does_not_keep_up_loses_events)
     ht_ref watcher = spawn(), a = spawn();
 
     ask(watcher, "watch", "s", "g");
-    for (unsigned i = 0; i < HTI_GROUP_EVENTS_MAX / 2; i++) {
+    for (unsigned i = 0; i < HTI_GROUP_EVENTS_MAX / 2 + 1; i++) {
         CHECK_OK(ht_group_join(node, "s", "g", a));
         CHECK_OK(ht_group_leave(node, "s", "g", a));
     }

@@ -270,6 +270,31 @@ TEST(test_rate_of_requests)
     gate_stop(&gate);
 }
 
+TEST(test_clients_without_a_token_may_be_in_many_groups)
+{
+    enum { GROUPS = 8200, BATCH = 100 };
+    ht_gateway_config config = {.subscriptions_max = GROUPS,
+                                .messages_burst_max = 2 * GROUPS};
+    struct web w;
+
+    gate_start(&gate, &config);
+    web_socket(&w, gate.port);
+    for (int i = 1; i <= GROUPS; i++) {
+        char text[100];
+
+        snprintf(
+            text, sizeof(text),
+            "{\"type\":\"subscribe\",\"to\":\"group:g%d\",\"msg_id\":\"%d\"}",
+            i, i);
+        web_text(&w, text);
+        for (int k = 0; i % BATCH == 0 && k < BATCH; k++) {
+            web_expect(&w, "\"ok\"");
+        }
+    }
+    web_close(&w);
+    gate_stop(&gate);
+}
+
 TEST(test_subscriptions)
 {
     ht_gateway_config config = {.subscriptions_max = 2};

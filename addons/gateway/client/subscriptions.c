@@ -25,10 +25,10 @@
  * many of a loop's fan-out actors may wait. */
 #define FANOUT_IDLE_MS   5000
 #define FANOUTS_IDLE_MAX 1024
-/* The most fan-out actors of a gateway.  All groups of a node's actors together
- * are limited to 65,536, and others need some too.  Clients without a token may
- * use half of the fan-out actors. */
-#define FANOUTS_MAX 16384
+/* Each fan-out actor takes one of the node's 524,288 memberships.  A gateway
+ * leaves half of them to the node's own actors, and clients without a token may
+ * use half of the rest. */
+#define FANOUTS_MAX (524288 / 2)
 
 struct gw_subscriptions {
     UT_hash_handle hh;

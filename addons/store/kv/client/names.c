@@ -29,8 +29,8 @@
 
 #define LEASE_DEFAULT_MS 10000u
 #define NAMES_MAX        65536u
-/* Further names get no group, which leaves half of the node's groups to the
- * program. */
+/* Further names get no group, which leaves to the program half of the groups
+ * that a peer of an older release keeps. */
 #define ANNOUNCED_MAX 32768u
 
 typedef Hardtack__Kv__Names_Service Names;
