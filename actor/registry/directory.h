@@ -37,6 +37,9 @@ int hti_name_len(const char *text);
 ht_err hti_directory_new(ht_node *node, struct hti_directory **ret_directory);
 void hti_directory_free(struct hti_directory *directory);
 
+/* Estimates the memory that the names and groups take. */
+size_t hti_directory_bytes(struct hti_directory *directory);
+
 /* Gives a local actor a name.  Fails with HT_EEXIST if the name is taken,
  * HT_EINVAL if it is invalid, HT_ENOPROC and HT_ENOMEM. */
 ht_err hti_directory_register(struct hti_directory *directory,

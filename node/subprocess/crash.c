@@ -90,6 +90,25 @@ void hti_crash_take(struct hti_crash *crash, const struct hti_report *report)
     }
 }
 
+/* The actors of other nodes can use up the memory of an idle subprocess. */
+static void explain_memory(struct hti_crash *crash, uint64_t limit_bytes)
+{
+    size_t mebibytes = crash->directory_bytes >> 20;
+    char limit[32], copy[96] = "";
+
+    if (mebibytes > 0) {
+        (void)snprintf(
+            copy, sizeof(copy),
+            "; its copy of the cluster's names and groups needs about %zuMiB",
+            mebibytes);
+    }
+    (void)snprintf(crash->detail, sizeof(crash->detail),
+                   "it used more than %s of memory%s",
+                   hti_setting_print(&(ht_setting){.type = HT_SETTING_BYTES64},
+                                     limit_bytes, limit, sizeof(limit)),
+                   copy);
+}
+
 static void explain_cause(struct hti_crash *crash,
                           const ht_subprocess_spec *spec)
 {
@@ -100,11 +119,7 @@ static void explain_cause(struct hti_crash *crash,
                        "a callback ran for longer than %s",
                        hti_time_text(spec->watchdog_ms, limit));
     } else if (crash->cause == HTI_CAUSE_MEMORY) {
-        (void)snprintf(
-            crash->detail, sizeof(crash->detail),
-            "it used more than %s of memory",
-            hti_setting_print(&(ht_setting){.type = HT_SETTING_BYTES64},
-                              spec->memory_bytes, limit, sizeof(limit)));
+        explain_memory(crash, spec->memory_bytes);
     } else if (crash->cause == HTI_CAUSE_EXCEPTION) {
         COPY(crash->detail, "an uncaught exception");
     } else if (crash->cause == HTI_CAUSE_EXIT && crash->signal == SIGKILL) {

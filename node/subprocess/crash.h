@@ -21,7 +21,8 @@ struct hti_crash {
     bool has_report;
     uint64_t numbers[HTI_CRASH_NUMBERS];
     char actor[256], method[128];
-    char backtrace[768]; /* the log takes no longer value */
+    char backtrace[768];    /* the log takes no longer value */
+    size_t directory_bytes; /* of a whole copy of the names and groups */
 
     /* hti_crash_judge() fills in the rest. */
     int signal; /* 0: the process has exited */

@@ -11,7 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "actor/registry/directory.h"
 #include "actor/state/kin.h"
+#include "actor/state/state.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
 #include "node/os/socket.h"
@@ -474,6 +476,7 @@ void hti_process_end(struct hti_process *process)
 
     crash->at_ms = ht_wall_ms(manager->node);
     memcpy(crash->code, process->version->hash, sizeof(crash->code));
+    crash->directory_bytes = hti_directory_bytes(manager->node->directory);
     hti_crash_judge(crash, process->version->spec, signal, status);
     crashed = has_crashed(process);
     end_relay(process, crashed);

@@ -102,8 +102,9 @@ def the_watchdog_ends_a_loop(scene):
 
 @scenario
 def the_memory_limit(scene):
-    node = start(scene, settings="plugin = shop.so\nmemory = 256MiB")
-    crashes_as(node, "faulty", "Leak", "it used more than 256MiB of memory", "memory", None)
+    node = start(scene, "--load", scene.plugin("crowd"), settings="plugin = shop.so\nmemory = 256MiB")
+    crash = crashes_as(node, "faulty", "Leak", "it used more than 256MiB of memory", "memory", None)
+    contains(crash["reason"], "its copy of the cluster's names and groups needs about 2MiB")
     equal(shop(node)["latest"][0]["method"], "Leak")
     call(node, "Seep")
     crash = when(node, "the second crash", lambda row: row["crashes"] == 2)["latest"][0]

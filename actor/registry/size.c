@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* size.c - estimates the memory of the directory from the numbers of its
+ * records.  A walk over all records would hold the lock for too long. */
+#include "actor/registry/groups.h"
+
+/* The allocator and a hash table's buckets need about this much per record. */
+#define OVERHEAD_BYTES 20
+/* The length of the keys of a table is taken from so many recent records. */
+#define SAMPLE 256
+/* A member has a place in each of the two arrays of its group, which begin with
+ * four places. */
+#define PLACE_BYTES (sizeof(ht_ref) + sizeof(void *))
+#define GROUP_BYTES (sizeof(struct hti_dir_group) + 4 * PLACE_BYTES)
+
+static size_t bytes_of(size_t count, size_t size)
+{
+    return count * (size + OVERHEAD_BYTES);
+}
+
+/* Measures a table whose records begin with their handle, and are followed by
+ * their key. */
+static size_t bytes_with_keys(const void *table, size_t size)
+{
+    const UT_hash_handle *first = table, *record;
+    size_t sampled = 0, key_bytes = 0;
+
+    if (first == NULL) {
+        return 0;
+    }
+    record = first->tbl->tail;
+    do {
+        key_bytes += record->keylen;
+        record = record->prev;
+    } while (++sampled < SAMPLE && record != NULL);
+    return bytes_of(first->tbl->num_items, size + key_bytes / sampled);
+}
+
+size_t hti_directory_bytes(struct hti_directory *dir)
+{
+    const struct hti_dir_peer *peer;
+    size_t bytes;
+
+    pthread_mutex_lock(&dir->lock);
+    bytes = bytes_with_keys(dir->names, sizeof(*dir->names)) +
+            bytes_with_keys(dir->known, sizeof(*dir->known)) +
+            bytes_with_keys(dir->groups, GROUP_BYTES) +
+            bytes_of(HASH_COUNT(dir->actors), sizeof(*dir->actors)) +
+            bytes_of(HASH_COUNT(dir->shares), sizeof(*dir->shares)) +
+            bytes_of(dir->memberships, sizeof(*dir->members) + PLACE_BYTES);
+    for (peer = dir->peers; peer != NULL; peer = peer->hh.next) {
+        bytes += bytes_of(peer->places_count, sizeof(struct hti_dir_place));
+    }
+    pthread_mutex_unlock(&dir->lock);
+    return bytes;
+}
