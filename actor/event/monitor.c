@@ -184,14 +184,14 @@ ht_err ht_monitor(ht_actor *self, ht_ref ref, ht_monitor_id *ret_monitor)
     struct hti_relation_key key;
     ht_err err;
 
-    if (!hti_is_current(self) || ret_monitor == NULL) {
+    if (!hti_is_current(self)) {
         return HT_EINVAL;
     }
     key = key_of(self, HTI_RELATION_MONITOR, ref,
                  atomic_fetch_add_explicit(&self->node->number_next, 1,
                                            memory_order_relaxed));
     err = relate_and_tell(self->node, &key);
-    if (err == HT_OK) {
+    if (err == HT_OK && ret_monitor != NULL) {
         ret_monitor->id = key.id;
     }
     return err;

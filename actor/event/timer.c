@@ -288,7 +288,7 @@ ht_err ht_timer_start(ht_actor *self,
     struct hti_timer *t;
     ht_err err;
 
-    if (!hti_is_current(self) || ret_timer == NULL || after_ms == HT_INFINITE ||
+    if (!hti_is_current(self) || after_ms == HT_INFINITE ||
         interval_ms == HT_INFINITE) {
         return HT_EINVAL;
     }
@@ -298,7 +298,9 @@ ht_err ht_timer_start(ht_actor *self,
         return err;
     }
     t->arg = arg;
-    ret_timer->id = t->id;
+    if (ret_timer != NULL) {
+        ret_timer->id = t->id;
+    }
     return HT_OK;
 }
 

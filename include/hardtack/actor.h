@@ -902,7 +902,7 @@ HT_API void ht_unstash(ht_actor *self);
  * HT_EVENT_DOWN when that actor ends or the connection to its node is lost.  If
  * that has already happened, the event comes at once, with HT_EXIT_NOPROC or
  * HT_EXIT_NOCONNECTION.  *ret_monitor receives an id for ht_demonitor();
- * ret_monitor must not be NULL.  Returns HT_EBUSY if the send queue to the
+ * ret_monitor may also be NULL.  Returns HT_EBUSY if the send queue to the
  * actor's node is full.
  */
 HT_API HT_MUSTUSE ht_err ht_monitor(ht_actor *self,
@@ -952,7 +952,7 @@ HT_API uint64_t ht_random(ht_node *node);
  * the pointer `arg`.  after_ms is the delay until the timer fires.  If
  * interval_ms is not 0, the timer then repeats at that interval.  Neither time
  * may be HT_INFINITE.  *ret_timer receives an id for ht_timer_cancel();
- * ret_timer must not be NULL.  The timer is cancelled when self ends.
+ * ret_timer may also be NULL.  The timer is cancelled when self ends.
  */
 HT_API HT_MUSTUSE ht_err ht_timer_start(ht_actor *self,
                                         uint32_t after_ms,

@@ -199,7 +199,6 @@ static void bad_timers(ht_actor *self, void *arg)
 
     (void)arg;
     CHECK_ERR(ht_timer_start(self, HT_INFINITE, 0, NULL, &id), HT_EINVAL);
-    CHECK_ERR(ht_timer_start(self, 1, 0, NULL, NULL), HT_EINVAL);
     CHECK_ERR(ht_send_after(self, 1, b.ref, &none, NULL), HT_EINVAL);
     CHECK_ERR(ht_timer_cancel(self, id), HT_ENOENT);
 }
