@@ -492,6 +492,7 @@ void hti_rt_set_rights(ht_node *node,
     rights->wildcards = hti_policy_wildcards(dir->policy, who);
     rights->policy = dir->policies;
     matched = who_of(dir, rights);
+    rights->denies_user = hti_policy_denies_user(dir->policy, &matched);
     atomic_store(&rights->word, hti_policy_peer(dir->policy, &matched));
     pthread_mutex_unlock(&dir->lock);
 }

@@ -13,6 +13,7 @@
 #include "actor/send/put.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
+#include "base/text/user_mark.h"
 
 /* ---- casts and calls ---------------------------------------------------- */
 
@@ -64,6 +65,10 @@ static inline bool may_send(ht_node *node,
     ht_bytes method =
         view->variant.data != NULL ? view->variant : (ht_bytes){"", 0};
 
+    if (HTI_SELDOM(rights->denies_user) &&
+        hti_user_of(view->metadata) != NULL) {
+        return false;
+    }
     return is_entity ? may_name(node, rights, view->to_name, method)
                      : hti_rights_may_send(node, rights, pid,
                                            atomic_load(&a->flags), method);

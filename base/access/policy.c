@@ -454,6 +454,21 @@ bool hti_may(const struct hti_policy *policy,
             !hti_policy_names(policy, who));
 }
 
+static bool has_no_user(void *arg, uint32_t subject)
+{
+    const struct question *q = arg;
+
+    return next_grant(q->policy, &(struct grant){subject, 0, NO_USER, NULL}) !=
+           NULL;
+}
+
+bool hti_policy_denies_user(const struct hti_policy *policy,
+                            const struct hti_principal *who)
+{
+    return any_subject(policy, who, has_no_user,
+                       &(struct question){.policy = policy});
+}
+
 static bool add_bit(void *word, uint32_t subject)
 {
     *(uint32_t *)word |= bit_of(subject);

@@ -41,6 +41,8 @@
 #define HTI_SYSTEM_PREFIX "hardtack."
 #define HTI_RULES_MAX     4096
 #define HTI_TARGET_MAX    600
+/* A rule with this target takes away the right to name a user. */
+#define HTI_DENY_USER "deny user"
 
 enum hti_verb {
     HTI_SEND = 1,  /* cast to it, call it, monitor it */
@@ -126,6 +128,9 @@ bool hti_may(const struct hti_policy *policy,
  * its defaults. */
 bool hti_policy_names(const struct hti_policy *policy,
                       const struct hti_principal *who);
+/* Returns whether one of the principal's rules is HTI_DENY_USER. */
+bool hti_policy_denies_user(const struct hti_policy *policy,
+                            const struct hti_principal *who);
 /* Returns the list of the rules' wildcard names that match a certified node.
  * The caller frees it with free().  Returns NULL if who is no certified node,
  * policy is NULL, or memory is short. */

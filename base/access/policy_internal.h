@@ -53,6 +53,8 @@ struct pattern {
 
 /* Beside a verb: for some method, whichever that is. */
 #define SOME_METHOD (HTI_ADMIN << 1)
+/* The rule HTI_DENY_USER is kept as a grant of this verb. */
+#define NO_USER (HTI_ADMIN << 2)
 
 /* A subject may do this to the targets of a pattern.  Without the pattern, it
  * is called a right. */

@@ -84,6 +84,11 @@ static bool read_target(struct rule *rule)
     const char *star;
     char *rest;
 
+    if (rule->subject.kind != CLAIM && strcmp(text, HTI_DENY_USER) == 0) {
+        rule->verbs = NO_USER;
+        pattern->stem = "";
+        return true;
+    }
     rule->verbs = read_verbs(&text);
     rest = strchr(text, ' ');
     if (rest != NULL) {

@@ -54,6 +54,8 @@ void hti_inbound_dropped(struct hti_link *link,
                          const struct hti_view *view,
                          ht_err err)
 {
+    bool is_for_user =
+        link->rights.denies_user && hti_user_of(view->metadata) != NULL;
     char what[300];
 
     if (err != HT_EDENIED) {
@@ -69,7 +71,7 @@ void hti_inbound_dropped(struct hti_link *link,
                  (unsigned long long)view->to, (int)view->variant.len,
                  (const char *)view->variant.data);
     }
-    hti_link_denied(link, "send", what);
+    hti_link_denied(link, is_for_user ? "user" : "send", what);
 }
 
 /* A cast that is lost for lack of memory takes the link down.  Otherwise later

@@ -176,7 +176,7 @@ typedef struct ht_rule {
     const char *peer;
     /* What the rule lets the nodes reach, such as "send group:calculators".
      * The syntax is that of the setting `targets` in the section [allow] of
-     * hardtack.conf(5). */
+     * hardtack.conf(5).  "deny user" forbids the nodes to name a user. */
     const char *target;
 } ht_rule;
 

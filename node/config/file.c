@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "base/access/policy.h"
 #include "base/data/tree.h"
 #include "base/report/setting.h"
 #include "base/text/utf8.h"
@@ -752,6 +753,9 @@ static ht_err add_access(ht_config_file *file, ht_access *access)
     while ((allow = ht_config_next(file, "allow", allow)) != NULL) {
         count += allow->targets_count;
     }
+    while ((role = ht_config_next(file, "role", role)) != NULL) {
+        count += role->deny_user;
+    }
     rules = hti_arena_alloc(file->memory, (count + 1) * sizeof(*rules));
     if (roles == NULL || rules == NULL) {
         return HT_ENOMEM;
@@ -759,6 +763,10 @@ static ht_err add_access(ht_config_file *file, ht_access *access)
     *access = (ht_access){.roles = roles, .rules = rules};
     while ((role = ht_config_next(file, "role", role)) != NULL) {
         roles[access->roles_count++] = role->role;
+        if (role->deny_user) {
+            rules[access->rules_count++] =
+                (ht_rule){role->role.name, NULL, HTI_DENY_USER};
+        }
     }
     while ((allow = ht_config_next(file, "allow", allow)) != NULL) {
         for (size_t i = 0; i < allow->targets_count; i++) {

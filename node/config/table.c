@@ -600,6 +600,12 @@ static const ht_setting role[] = {
      .required = true,
      .live = true,
      .help = "The role's cookies.  They must differ from those in [security]."},
+    {.name = "deny_user",
+     ROLE(BOOL, deny_user),
+     .live = true,
+     .help = "Refuse the messages for which these nodes name a user.  Set it "
+             "unless they run a gateway.  It stands for the target \"deny "
+             "user\" of [allow]."},
     {.name = "heartbeat",
      ROLE(MS, heartbeat_ms),
      .max = 24 * HOUR,
@@ -646,7 +652,9 @@ static const ht_setting allow[] = {
          "one, send and see are allowed.  After a target, method=NAME allows "
          "only that method, and scope=NAME means a group of another scope.  "
          "\"ref\" stands for all actors without a name, and \"admin\" for "
-         "Hardtack's own actors and the right to administer the node."},
+         "Hardtack's own actors and the right to administer the node.  "
+         "\"deny user\" refuses the messages for which these nodes name a "
+         "user."},
     {HTI_END_OF_OWN_SECTION},
 };
 

@@ -42,6 +42,7 @@ struct hti_allow_section {
 struct hti_role_section {
     ht_role role; /* The role's name is the label of the section. */
     uint32_t heartbeat_ms, silence_ms;
+    bool deny_user;
 };
 
 /* The defaults of redial_min and redial_max. */
