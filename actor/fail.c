@@ -7,8 +7,7 @@
 #include "actor/event/enter.h"
 #include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
-#include "actor/registry/directory.h"
-#include "actor/registry/notes.h"
+#include "actor/send/failure.h"
 #include "actor/state/birth.h"
 #include "actor/state/state.h"
 
@@ -24,18 +23,17 @@ static uint32_t control_of(const ht_actor *self)
 ht_err ht_actor_fail(ht_actor *self, const char *text)
 {
     HTI_ENTER(self);
-    char name[HTI_NAME_BYTES_MAX + 1], title[HTI_NAME_BYTES_MAX + 1];
 
     if (self == NULL || text == NULL) {
         return HT_EINVAL;
     }
-    (void)hti_directory_name(self->node->directory, self->self_pid, name);
     if (self->birth == NULL || !self->birth->is_convertible ||
         self->lifecycle != HTI_LIFECYCLE_STARTING) {
-        ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED",
-                    "actor=\"%s\" pid=%llu text=\"%s\"",
-                    hti_actor_title(self->node, self->self_pid, name, title),
-                    (unsigned long long)self->self_pid, text);
+        hti_log_failure(self, HT_LOG_ERROR,
+                        hti_is_current(self) && self->served != NULL
+                            ? self->served->variant
+                            : "",
+                        text);
     }
     return hti_actor_control(self->node, self->self_pid, control_of(self),
                              HT_EXIT_FAILED, text);

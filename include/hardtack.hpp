@@ -251,7 +251,8 @@ struct caught {
 };
 
 /* Makes the current exception the answer to a call, or to a cast. */
-inline void answer(ht_actor *actor, ht_call call) noexcept
+inline void
+answer(ht_actor *actor, ht_call call, const char *method = "") noexcept
 {
     const caught e;
 
@@ -259,7 +260,9 @@ inline void answer(ht_actor *actor, ht_call call) noexcept
         ht_reply_error(actor, call, e.code, e.text);
     } else if (e.expected) {
         ht_node_log(ht_actor_node(actor), HT_LOG_WARN, "CXX-EXCEPTION",
-                    "err=%s text=%s", ht_errname(e.code), e.text);
+                    "err=%s text=%s pid=%llu method=%s", ht_errname(e.code),
+                    e.text, static_cast<unsigned long long>(ht_self(actor).pid),
+                    method);
     }
     if (!e.expected) {
         ht_actor_fail(actor, e.text);
@@ -295,9 +298,9 @@ template <class... Args> ht_err on_exception(ht_actor *actor, Args...) noexcept
     return report(actor);
 }
 inline ht_err
-on_exception(ht_actor *actor, const ht_msg *, ht_call call) noexcept
+on_exception(ht_actor *actor, const ht_msg *msg, ht_call call) noexcept
 {
-    answer(actor, call);
+    answer(actor, call, ht_msg_variant(msg));
     return HT_OK;
 }
 template <class Service, class In, class Out>

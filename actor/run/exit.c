@@ -29,18 +29,15 @@
 #include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
-#include "actor/registry/notes.h"
 #include "actor/run/deliver.h"
 #include "actor/run/lifecycle.h"
 #include "actor/run/stop_pace.h"
 #include "actor/run/turn.h"
 #include "actor/sched/handoff.h"
 #include "actor/sched/sched.h"
+#include "actor/send/failure.h"
 #include "actor/state/birth.h"
 #include "base/os/error_message.h"
-
-/* The most lines HT-ACTOR-FAILED and HT-INVALID together in a second. */
-#define LINES_MAX 5
 
 static _Thread_local char *init_failure;
 
@@ -222,48 +219,6 @@ void hti_actor_end(ht_actor *a, const ht_exit *why)
     hti_free(text);
 }
 
-/* Returns whether a monitor or a link reports the actor's end.  The links to
- * the actors that it owns do not count.  node->lock must be held. */
-static bool is_watched(const ht_actor *a)
-{
-    const struct hti_relation_end *end;
-
-    LIST_FOREACH (end, &a->relations, entry) {
-        const struct hti_relation *r = end->relation;
-
-        if (!r->fired && r->kind != HTI_RELATION_WRITABLE &&
-            (end == &r->ends[1] ||
-             (r->kind == HTI_RELATION_LINK && !r->owns))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Logs a failure that nobody else would learn of.  The library that has started
- * a system actor, or an actor with a layer, deals with its end. */
-static void log_unwatched(ht_actor *a, const char *text)
-{
-    char name[HTI_NAME_BYTES_MAX + 1], title[HTI_NAME_BYTES_MAX + 1];
-    ht_node *node = a->node;
-    uint64_t now_ms = ht_now_ms(node);
-    unsigned left_out = 0;
-    bool is_due;
-
-    pthread_mutex_lock(&node->lock);
-    is_due = (a->flags & HTI_ACTOR_SYSTEM) == 0 && a->layer == NULL &&
-             !node->stopping && !is_watched(a);
-    pthread_mutex_unlock(&node->lock);
-    if (is_due &&
-        hti_log_allow(&node->invalid_limit, now_ms, LINES_MAX, &left_out)) {
-        (void)hti_directory_name(node->directory, a->self_pid, name);
-        hti_log(&node->log, HT_LOG_WARN, "HT-ACTOR-FAILED",
-                "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u",
-                hti_actor_title(node, a->self_pid, name, title),
-                (unsigned long long)a->self_pid, text, left_out);
-    }
-}
-
 void hti_actor_end_failed(ht_actor *a, ht_err err)
 {
     const ht_exit why = {HT_EXIT_FAILED, ht_strerror(err)};
@@ -271,7 +226,10 @@ void hti_actor_end_failed(ht_actor *a, ht_err err)
     if ((atomic_load(&a->control) & HTI_CONTROL_FAIL) != 0) {
         hti_actor_obey(a);
     } else {
-        log_unwatched(a, why.text);
+        /* A layer reports the errors of its own letters and hooks. */
+        if (a->layer == NULL) {
+            hti_log_fatal_error(a, "", err);
+        }
         hti_actor_end(a, &why);
     }
 }

@@ -20,6 +20,7 @@
 #include "actor/sched/fiber.h"
 #include "actor/sched/handoff.h"
 #include "actor/sched/sched.h"
+#include "actor/send/failure.h"
 #include "actor/send/message.h"
 #include "actor/send/pause.h"
 #include "actor/trace/trace.h"
@@ -126,6 +127,7 @@ static void finish(ht_actor *a, const struct hti_inbox *in)
         return;
     }
     if (in->item == NULL) {
+        hti_log_fatal_error(a, in->item_name, in->result);
         a->behavior = &without_terminate;
     }
     if (!in->cancelled) {

@@ -9,6 +9,7 @@
 #include "actor/inspect/serve.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/sched/handoff.h"
+#include "actor/send/failure.h"
 #include "actor/send/message.h"
 #include "actor/trace/trace.h"
 #include "base/os/error_message.h"
@@ -124,7 +125,11 @@ static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
                                           : handle(self, &inner, call);
         name_message(self, "(letter)");
         if (err != HT_OK && !hti_is_refusal(err)) {
+            hti_log_fatal_error(self, msg->variant, err);
             return err;
+        }
+        if (err != HT_OK && msg->cast) {
+            hti_log_refused_cast(self, &inner, err);
         }
     }
     if (call.id == 0) {

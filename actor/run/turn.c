@@ -17,6 +17,7 @@
 #include "actor/sched/affinity.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/slice.h"
+#include "actor/send/failure.h"
 #include "actor/send/message.h"
 #include "actor/trace/trace.h"
 #include "base/data/mem_cache.h"
@@ -150,7 +151,7 @@ static ht_err run_reply(ht_actor *a, struct hti_flight *f)
     return err;
 }
 
-static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
+static HTI_RARE ht_err dispatch(ht_actor *a, struct hti_item *item)
 {
     switch (item->kind) {
     case HTI_ITEM_SIGNAL:
@@ -177,6 +178,18 @@ static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
         break;
     }
     return HT_OK;
+}
+
+static ht_err run_other(ht_actor *a, struct hti_item *item)
+{
+    unsigned kind = item->kind; /* The item may be freed while it runs. */
+    ht_err err = dispatch(a, item);
+
+    if (HTI_SELDOM(err != HT_OK) &&
+        (kind != HTI_ITEM_LETTER || a->layer == NULL)) {
+        hti_log_fatal_error(a, item_names[kind], err);
+    }
+    return err;
 }
 
 static HTI_RARE ht_err run_item(ht_actor *a, struct hti_item *item)

@@ -11,6 +11,7 @@
 #include "actor/event/drops.h"
 #include "actor/event/enter.h"
 #include "actor/registry/find.h"
+#include "actor/send/failure.h"
 #include "actor/send/put.h"
 #include "actor/send/send.h"
 #include "actor/trace/trace.h"
@@ -389,33 +390,18 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
 
 /* ---- handling ----------------------------------------------------------- */
 
-/* The sender of a cast gets no error, so only the log can tell of it. */
-static HTI_RARE void log_unknown_method(ht_actor *a, const ht_msg *msg)
-{
-    char method[64], why[160];
-
-    hti_utf8_copy_printable(method, sizeof(method), msg->variant,
-                            strlen(msg->variant));
-    (void)hti_utf8_format(why, sizeof(why),
-                          "the service of actor %llu has no method %s that "
-                          "takes a cast",
-                          (unsigned long long)a->self_pid, method);
-    ht_log_mistake(a->node, "cast", why);
-}
-
 ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
 {
     if (err == HT_OK) {
         hti_answer_keep(a, call);
     } else if (!hti_is_refusal(err)) {
+        hti_log_fatal_error(a, msg->variant, err);
         return err;
     } else if (call.id != 0) {
         (void)ht_reply_error(a, call, err, "");
     } else {
         hti_count_dropped(a);
-        if (err == HT_ENOVARIANT && a->behavior->service != NULL) {
-            log_unknown_method(a, msg);
-        }
+        hti_log_refused_cast(a, msg, err);
         hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
                 "pid=%llu variant=\"%s\" err=%s",
                 (unsigned long long)a->self_pid, msg->variant, ht_errname(err));

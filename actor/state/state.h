@@ -291,6 +291,8 @@ enum hti_role {
 #define HTI_TRAIT_DEFERS 8u /* see hti_actor_defer_end() */
 /* A supervisor in another process or on another node restarts it. */
 #define HTI_TRAIT_FAR_CHILD 16u
+/* Its failure has been logged: see send/failure.h. */
+#define HTI_TRAIT_LOGGED 128u
 
 /* The load of a mailbox is messages << 40 | bytes, so that one addition counts
  * both.  The limit leaves room in the word for all senders that add to it and
@@ -558,9 +560,10 @@ struct ht_node {
     _Atomic uint64_t number_next; /* of monitors and taps */
 
     pthread_mutex_t lock;
-    struct hti_log_limit invalid_limit;  /* see base/report/invalid.h */
-    struct hti_log_limit misfits;        /* see remote/erlang.h */
-    struct hti_log_limit full_limits[8]; /* see ask/cast.c */
+    struct hti_log_limit invalid_limit; /* see base/report/invalid.h */
+    struct hti_log_limit failed_limit, refused_limit; /* see send/failure.h */
+    struct hti_log_limit misfits;                     /* see remote/erlang.h */
+    struct hti_log_limit full_limits[8];              /* see ask/cast.c */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;

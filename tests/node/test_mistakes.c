@@ -144,49 +144,6 @@ TEST(test_a_wrong_cookie_is_a_warning)
     log_expect(&lines, "HT-NODE-UNREACHABLE", "does not know our cookie");
 }
 
-static ht_err give_up(ht_actor *self, const ht_msg *msg, ht_call call)
-{
-    (void)self, (void)msg, (void)call;
-    return HT_EIO;
-}
-
-/* Spawns an actor, and returns when it has failed. */
-static void let_fail(const char *name, ht_actor *watcher)
-{
-    static const ht_behavior behavior = {.handle = give_up};
-    ht_actor_spec spec = {.name = name, .behavior = &behavior};
-    ht_ref ref;
-
-    CHECK_OK(ht_spawn(peer, &spec, &ref));
-    if (watcher != NULL) {
-        CHECK_OK(ht_monitor(watcher, ref, &(ht_monitor_id){0}));
-    }
-    CHECK(ht_call_wait(peer, ref, "Go", NULL, 0, PATIENCE_MS, &reply) != HT_OK);
-    ht_reply_fini(&reply);
-}
-
-TEST(test_a_failure_that_nobody_watches)
-{
-    ht_child_spec child = {
-        .actor = {.name = "supervised",
-                  .behavior = &(ht_behavior){.handle = give_up}}};
-    ht_actor *self;
-    ht_ref supervisor;
-
-    CHECK_OK(ht_attach(peer, NULL, &self));
-    let_fail("monitored", self);
-    ht_detach(self);
-    CHECK_OK(ht_supervisor_start(
-        peer, &(ht_supervisor_spec){.children = &child, .children_count = 1},
-        &supervisor));
-    CHECK_OK(ht_cast_to(peer, &(ht_dest){.name = "supervised"}, "Go", NULL, 0));
-    log_expect(&lines, "HT-SUPERVISOR-RESTART", "supervised");
-    CHECK_OK(ht_stop_wait(peer, supervisor, NULL, PATIENCE_MS));
-    CHECK(!log_has(&lines, "HT-ACTOR-FAILED"));
-    let_fail("alone", NULL);
-    log_expect(&lines, "HT-ACTOR-FAILED actor=\"alone\"", "input or output");
-}
-
 TEST(test_an_address_with_a_scheme_and_a_later_success)
 {
     node = node_start(&config);

@@ -446,7 +446,7 @@ class Runner:
         if is_cancel:
             code, reason = errors.number(errors.Cancelled), ""
         else:
-            code, reason = self._report(error, call.method.attribute)
+            code, reason = self._report(error, call.method.attribute, getattr(call.method, "is_cast", False))
         # A socket whose callback has failed would be readable again at once.
         is_fatal = type(call.method) is Watch or (self.crashes and _is_fault(call, error))
         self._finish(call, kind, code, None, reason.encode())
@@ -455,13 +455,15 @@ class Runner:
         if _ends_the_program(call, error):
             self.link.loop.call_soon(_raise, error)  # This ends asyncio.run(), and so drains the node.
 
-    def _report(self, error: BaseException, attribute: str) -> tuple[int, str]:
+    def _report(self, error: BaseException, attribute: str, is_cast: bool = False) -> tuple[int, str]:
         """Logs an exception, and keeps its traceback for the caller."""
         code, reason = errors.to_code(error, f"{self.link.name} #{next(self.link.failures)}")
         frames = error.__traceback__
         while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
             frames = frames.tb_next
         level = logging.INFO if _is_answer(error) else logging.ERROR
+        if is_cast and isinstance(error, errors.BadArguments):
+            level = max(level, logging.WARNING)  # The sender of a cast gets no answer.
         log.log(level, "%s of %s has failed: %s", attribute, self.label, reason, exc_info=(type(error), error, frames))
         text = "".join(traceback.format_exception(type(error), error, frames))
         half = TRACEBACK_CHARACTERS_MAX // 2

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/send/failure.h"
+
+#include "actor/mailbox/inbox.h"
+#include "actor/mailbox/item.h"
+#include "actor/registry/directory.h"
+#include "actor/registry/notes.h"
+#include "base/data/bytes.h"
+#include "base/text/term_mark.h"
+#include "base/text/utf8.h"
+
+/* The most lines in a second. */
+#define FAILURES_MAX 20
+#define REFUSALS_MAX 5
+
+static const char *title_of(const ht_actor *a, char buf[HTI_NAME_BYTES_MAX + 1])
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    (void)hti_actor_name(a->node, a->self_pid, name);
+    return hti_actor_title(a->node, a->self_pid, name, buf);
+}
+
+/* Hardtack's own actors report their failures themselves, and get casts that
+ * they do not know from newer releases. */
+static bool is_of_library(const ht_actor *a)
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    if ((a->flags & HTI_ACTOR_SYSTEM) == 0) {
+        return false;
+    }
+    (void)hti_directory_name(a->node->directory, a->self_pid, name);
+    return name[0] == '\0' || hti_begins(name, HTI_SYSTEM_PREFIX);
+}
+
+void hti_log_failure(ht_actor *a,
+                     ht_log_level level,
+                     const char *method,
+                     const char *text)
+{
+    char title[HTI_NAME_BYTES_MAX + 1];
+    ht_node *node = a->node;
+    unsigned left_out;
+
+    a->traits |= HTI_TRAIT_LOGGED;
+    if (hti_log_allow(&node->failed_limit, ht_now_ms(node), FAILURES_MAX,
+                      &left_out)) {
+        hti_log(&node->log, level, "HT-ACTOR-FAILED",
+                "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u method=\"%s\"",
+                title_of(a, title), (unsigned long long)a->self_pid, text,
+                left_out, method);
+    }
+}
+
+HTI_RARE void hti_log_fatal_error(ht_actor *a, const char *method, ht_err err)
+{
+    if (a->lifecycle != HTI_LIFECYCLE_ALIVE ||
+        (a->traits & HTI_TRAIT_LOGGED) != 0 || is_of_library(a)) {
+        return;
+    }
+    /* A callback is not at fault if a stop has cut its work short. */
+    if (!a->node->stopping && !(a->has_inbox && hti_inbox_of(a)->cancelled)) {
+        hti_log_failure(a, HT_LOG_WARN, method, ht_strerror(err));
+    }
+}
+
+HTI_RARE void hti_log_refused_cast(ht_actor *a, const ht_msg *msg, ht_err err)
+{
+    char title[HTI_NAME_BYTES_MAX + 1], method[64], why[160];
+    bool has_service = a->behavior->service != NULL;
+    ht_node *node = a->node;
+    unsigned left_out;
+
+    /* A service has already logged a term that does not fit. */
+    if ((has_service ? err == HT_EARGS && hti_is_term(msg->args)
+                     : is_of_library(a)) ||
+        !hti_log_allow(&node->refused_limit, ht_now_ms(node), REFUSALS_MAX,
+                       &left_out)) {
+        return;
+    }
+    hti_utf8_copy_printable(method, sizeof(method), msg->variant,
+                            strlen(msg->variant));
+    (void)hti_utf8_format(
+        why, sizeof(why),
+        err == HT_EARGS ? "%sactor %llu cannot read the arguments of %s"
+                        : "%sactor %llu has no method %s that takes a cast",
+        has_service ? "the service of " : "", (unsigned long long)a->self_pid,
+        method);
+    hti_log(&node->log, HT_LOG_WARN, "HT-INVALID",
+            "type=cast why=%s left_out=%u actor=\"%s\"", why, left_out,
+            title_of(a, title));
+}
