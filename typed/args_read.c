@@ -9,6 +9,7 @@
 #include "actor/runtime.h"
 #include "base/data/bytes.h"
 #include "base/report/invalid.h"
+#include "base/report/log.h"
 #include "base/text/term_mark.h"
 #include "base/text/utf8.h"
 #include "typed/args_message.h"
@@ -97,12 +98,43 @@ static bool take(ht_reader *r, size_t min, ht_bytes *ret)
     return true;
 }
 
+/* A plain thread that reads a reply belongs to no node.  Its warning goes to
+ * the default log, and only once. */
+static void warn_of_width(size_t written, size_t read)
+{
+    static atomic_flag has_warned = ATOMIC_FLAG_INIT;
+    ht_node *node = hti_rt_node_of_thread();
+    struct hti_log log;
+    char why[128];
+
+    (void)snprintf(why, sizeof(why),
+                   "a value of %zu bytes is read as a number of %zu; read it "
+                   "with the type that has written it",
+                   written, read);
+    if (node != NULL) {
+        ht_log_mistake(node, "ht_reader", why);
+    } else if (written > read && !atomic_flag_test_and_set(&has_warned)) {
+        hti_log_init(&log, NULL, NULL, 0);
+        hti_log(&log, HT_LOG_WARN, "HT-INVALID", "type=ht_reader why=%s", why);
+    }
+}
+
 /* More bytes than an integer has are ignored, as ractor does. */
 static uint64_t take_uint(ht_reader *r, size_t width)
 {
     ht_bytes value;
 
-    return take(r, width, &value) ? hti_get_be(value.data, width) : 0;
+    if (!take(r, 1, &value)) {
+        return 0;
+    }
+    if (value.len != width) {
+        warn_of_width(value.len, width);
+    }
+    if (value.len < width) {
+        refuse(r, HT_EARGS);
+        return 0;
+    }
+    return hti_get_be(value.data, width);
 }
 
 #define DEFINE_INTEGER(name, type, is_signed)                                  \

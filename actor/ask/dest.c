@@ -11,6 +11,7 @@
 #include "actor/send/absence.h"
 #include "actor/send/broadcast.h"
 #include "actor/send/send.h"
+#include "actor/state/invalid.h"
 #include "base/access/target.h"
 #include "base/data/trailing.h"
 #include "base/report/invalid.h"
@@ -157,10 +158,33 @@ static const char *why_invalid(const ht_dest *d)
                                       : why_invalid_target(d);
 }
 
+static void warn_of_ignored(ht_node *node, const ht_dest *d)
+{
+    if (d->scope != NULL && d->group == NULL) {
+        hti_warn_once(node, "ht_dest", "scope has no effect; set group");
+    }
+    if ((d->route.by != 0 || d->route.near != 0 || d->route.key != NULL) &&
+        (d->group == NULL || d->all)) {
+        hti_warn_once(node, "ht_dest",
+                      "route has no effect; set group, and do not set all");
+    }
+    if (d->tries == 0 && (d->retry | d->pause_ms | d->pause_max_ms) != 0) {
+        hti_warn_once(
+            node, "ht_dest",
+            "retry, pause_ms and pause_max_ms have no effect; set tries");
+    }
+}
+
 ht_err hti_dest_check(ht_node *node, const ht_dest *d)
 {
-    return hti_is_dead(node) ? HT_ECLOSED
-                             : hti_invalid(node, "ht_dest", why_invalid(d));
+    ht_err err = hti_is_dead(node)
+                     ? HT_ECLOSED
+                     : hti_invalid(node, "ht_dest", why_invalid(d));
+
+    if (err == HT_OK) {
+        warn_of_ignored(node, d);
+    }
+    return err;
 }
 
 /* ---- copies ------------------------------------------------------------- */

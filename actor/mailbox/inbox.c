@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "actor/mailbox/mailbox.h"
+#include "actor/state/invalid.h"
 #include "base/os/stack.h"
 
 #define AHEAD_MAX 1024 /* items that are looked at in one go */
@@ -303,15 +304,41 @@ ht_err ht_hold(ht_actor *self, bool on)
 
 /* ---- events -------------------------------------------------------------- */
 
+/* Returns NULL for the events that an actor may get without asking for them. */
+static const char *why_lost(ht_event_kind kind)
+{
+    switch (kind) {
+    case HT_EVENT_TIMER:
+        return "a timer has fired for an actor without on_event; set on_event, "
+               "or use ht_send_after()";
+    case HT_EVENT_DOWN:
+    case HT_EVENT_GROUP:
+    case HT_EVENT_NODE:
+        return "a monitor has fired for an actor without on_event; set "
+               "on_event";
+    case HT_EVENT_WRITABLE:
+        return "ht_notify_writable() has fired for an actor without on_event; "
+               "set on_event";
+    case HT_EVENT_EXIT:
+    case HT_EVENT_DROPPED:
+        break;
+    }
+    return NULL;
+}
+
 ht_err hti_actor_event(ht_actor *self, const ht_event *event)
 {
     if (self->has_inbox && hti_inbox_of(self)->catcher != NULL) {
         *hti_inbox_of(self)->catcher = *event;
         return HT_OK;
     }
-    return self->behavior->on_event != NULL
-               ? self->behavior->on_event(self, event)
-               : HT_OK;
+    if (self->behavior->on_event != NULL) {
+        return self->behavior->on_event(self, event);
+    }
+    if (!self->has_inbox || !hti_inbox_of(self)->takes_events) {
+        hti_warn_once(self->node, "ht_behavior", why_lost(event->kind));
+    }
+    return HT_OK;
 }
 
 void hti_inbox_release_event(struct hti_inbox *in)

@@ -130,6 +130,7 @@ struct hti_inbox {
     struct hti_event_item *event_item;
     struct hti_buf *event_text;
     ht_event *catcher; /* If it is set, it gets events instead of on_event. */
+    bool takes_events; /* The actor has called ht_receive_any(). */
 };
 
 static inline struct hti_inbox *hti_inbox_of(const ht_actor *actor)

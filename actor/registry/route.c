@@ -12,6 +12,7 @@
 
 #include "actor/registry/groups.h"
 #include "actor/registry/route.h"
+#include "actor/state/invalid.h"
 #include "actor/state/slot.h"
 #include "actor/state/state.h"
 #include "base/report/invalid.h"
@@ -327,6 +328,14 @@ ht_err ht_group_route(ht_node *node,
     if (hti_dir_key_make(&key, scope, group) != HT_OK ||
         hti_invalid(node, "ht_route", why_invalid(route)) != HT_OK) {
         return HT_EINVAL;
+    }
+    if (route->key != NULL && route->by != HT_BY_KEY) {
+        hti_warn_once(node, "ht_route",
+                      "key has no effect; set by to HT_BY_KEY");
+    } else if (route->key != NULL && route->key_len == 0) {
+        hti_warn_once(node, "ht_route",
+                      "key_len is 0, so all keys choose the same member; set "
+                      "it to the length of the key");
     }
     pthread_mutex_lock(&dir->lock);
     found = hti_dir_group_find(dir, &key);

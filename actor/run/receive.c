@@ -197,6 +197,7 @@ ht_err ht_receive_any(ht_actor *self, uint32_t timeout_ms, ht_received *ret_got)
     if (err != HT_OK) {
         return err;
     }
+    hti_inbox_of(self)->takes_events = true;
     deadline_ns = deadline_of(self, timeout_ms);
     do {
         got = (ht_received){0};

@@ -21,6 +21,7 @@
 #include "actor/sched/handoff.h"
 #include "actor/sched/sched.h"
 #include "actor/state/birth.h"
+#include "actor/state/invalid.h"
 #include "base/data/bytes.h"
 #include "base/os/latch.h"
 #include "base/report/invalid.h"
@@ -395,7 +396,14 @@ static const char *why_invalid(const ht_node *node, const ht_actor_spec *spec)
 
 ht_err hti_spec_check(ht_node *node, const ht_actor_spec *spec)
 {
-    return hti_invalid(node, "ht_actor_spec", why_invalid(node, spec));
+    ht_err err = hti_invalid(node, "ht_actor_spec", why_invalid(node, spec));
+
+    if (err == HT_OK && spec->behavior->batch_max != 0 &&
+        spec->behavior->handle_batch == NULL) {
+        hti_warn_once(node, "ht_behavior",
+                      "batch_max has no effect; set handle_batch");
+    }
+    return err;
 }
 
 /* Gives a new actor its name and its link, or ends it. */

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* invalid.c - logs why a function has refused a struct with HT_EINVAL
- * (base/report/invalid.h). */
+ * (base/report/invalid.h), and which of its fields have no effect. */
 #include <hardtack/layer.h>
 
+#include "actor/state/invalid.h"
 #include "actor/state/state.h"
 
 /* The most lines in a second.  A handler may repeat an invalid call for each
@@ -20,5 +21,30 @@ void ht_log_mistake(ht_node *node, const char *type, const char *problem)
                       &left_out)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-INVALID",
                 "type=%s why=%s left_out=%u", type, problem, left_out);
+    }
+}
+
+static bool is_new(ht_node *node, const char *why)
+{
+    for (size_t i = 0; i < sizeof(node->warned) / sizeof(node->warned[0]);
+         i++) {
+        const char *seen = atomic_load(&node->warned[i]);
+
+        if (seen == NULL &&
+            atomic_compare_exchange_strong(&node->warned[i], &seen, why)) {
+            return true;
+        }
+        if (seen == why) {
+            break;
+        }
+    }
+    return false;
+}
+
+void hti_warn_once(ht_node *node, const char *type, const char *why)
+{
+    if (why != NULL && is_new(node, why)) {
+        hti_log(&node->log, HT_LOG_WARN, "HT-INVALID", "type=%s why=%s", type,
+                why);
     }
 }

@@ -564,6 +564,7 @@ struct ht_node {
     struct hti_log_limit failed_limit, refused_limit; /* see send/failure.h */
     struct hti_log_limit misfits;                     /* see remote/erlang.h */
     struct hti_log_limit full_limits[8];              /* see ask/cast.c */
+    const char *_Atomic warned[32];                   /* see state/invalid.h */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;

@@ -8,6 +8,7 @@
 
 #include "actor/registry/directory.h"
 #include "actor/run/lifecycle.h"
+#include "actor/state/invalid.h"
 #include "actor/supervise/deputy.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/reaper.h"
@@ -50,9 +51,23 @@ static const char *why_invalid_child(const ht_child_spec *spec)
                : NULL;
 }
 
+static bool has_options(const ht_actor_spec *a)
+{
+    return a->arg != NULL || a->trap_exit || a->local_only || a->unlisted ||
+           a->system || a->waits || a->when_full != 0 ||
+           (a->mailbox_messages_max | a->mailbox_bytes_max | a->scheduler) != 0;
+}
+
 ht_err hti_sup_check_child(ht_node *node, const ht_child_spec *spec)
 {
-    return hti_invalid(node, "ht_child_spec", why_invalid_child(spec));
+    ht_err err = hti_invalid(node, "ht_child_spec", why_invalid_child(spec));
+
+    if (err == HT_OK && spec->remote != NULL && has_options(&spec->actor)) {
+        hti_warn_once(node, "ht_child_spec",
+                      "actor has no effect beside remote; set its fields in "
+                      "the ht_kind_spec");
+    }
+    return err;
 }
 
 void hti_sup_child_free(struct hti_sup_child *child)

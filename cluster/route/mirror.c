@@ -17,6 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/state/invalid.h"
+#include "base/data/bytes.h"
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
 #include "cluster/route/route.h"
@@ -186,6 +188,17 @@ batch(const char *const *names, size_t at, size_t count, size_t max)
     return n;
 }
 
+/* A program may also hide its node because it runs alone. */
+static bool may_have_peers(struct hti_cluster *c)
+{
+    bool may;
+
+    pthread_mutex_lock(&c->lock);
+    may = hti_keyring_count(c->keys) > 0 || !TAILQ_EMPTY(&c->links);
+    pthread_mutex_unlock(&c->lock);
+    return may;
+}
+
 void hti_mirror_grouped(void *arg,
                         bool joined,
                         const char *scope,
@@ -199,6 +212,12 @@ void hti_mirror_grouped(void *arg,
     if (!is_mute(c)) {
         broadcast(c, hti_frame_group(joined, scope, group, &pid, &name, 1),
                   is_told_member, &member);
+    } else if (joined && c->erl == NULL &&
+               !hti_begins(scope, HTI_SYSTEM_PREFIX) && may_have_peers(c)) {
+        hti_warn_once(c->node, "ht_group_join",
+                      "this node is hidden, so other nodes do not see its "
+                      "actors in groups; give it a name instead of hidden, or "
+                      "make the actor unlisted");
     }
     if (c->erl != NULL) {
         hti_erl_pg_changed(c, joined, scope, group, pid);
