@@ -23,7 +23,7 @@
 static struct start {
     struct cli cli;
     const char *file;
-    bool no_file, only_check;
+    bool no_file, only_check, strict;
     const char *const *connect;
     size_t connect_count;
     const char *const *load;
@@ -117,6 +117,9 @@ static int check(void *arg)
 {
     const struct start *in = arg;
 
+    if (in->strict && !in->only_check) {
+        return cli_usage("--strict needs --check");
+    }
     return !isolates(in) && (in->watchdog != NULL || in->memory != NULL ||
                              in->probation != NULL)
                ? cli_usage(
@@ -161,7 +164,7 @@ static int run(void *arg)
     } else if (!isolates(in) && plugins_load(file) != HT_OK) {
         code = cli_fail("%s", plugins_error());
     } else if (in->only_check) {
-        code = start_check(file);
+        code = start_check(file, in->strict);
     } else {
         err = hti_program_run(file, plugins_stop);
         code = err == HT_OK ? EXIT_OK : cli_fail("%s", ht_start_error());
@@ -185,6 +188,10 @@ static const ht_setting options[] = {
      CLI_OPTION(BOOL, start, only_check),
      .help = "Check the settings and the files that they name, and exit.  No "
              "port, store or database is opened."},
+    {.name = "strict",
+     CLI_OPTION(BOOL, start, strict),
+     .help = "With --check: fail after a warning too, such as that a setting "
+             "has no effect."},
     {.name = "connect",
      CLI_OPTION(LIST, start, connect),
      .value = "ADDRESS",

@@ -5,10 +5,13 @@
 #include <hardtack/gateway.h>
 #include <hardtack/postgres.h>
 #include <hardtack/subprocess.h>
+#include <stdatomic.h>
+#include <string.h>
 
 #include "addons/gateway/part.h"
 #include "addons/postgres/part.h"
 #include "addons/store/kv/part.h"
+#include "base/report/log.h"
 #include "cli/shell/cli.h"
 #include "cli/shell/out.h"
 #include "node/config/file.h"
@@ -38,10 +41,41 @@ static int fail(const char *name, const char *why, ht_err err)
                     why[0] != '\0' ? why : ht_strerror(err));
 }
 
+static atomic_uint warnings;
+
+/* The limit on locked memory is that of this shell, and says nothing about the
+ * configuration. */
+static void
+log_of_node(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    struct hti_log standard;
+
+    (void)arg;
+    hti_log_init(&standard, NULL, NULL, 0);
+    standard.fn(level, id, text, standard.arg);
+    warnings += strcmp(id, "HT-NODE-MEMLOCK") != 0;
+}
+
+/* The other lines of the parts concern only the node of the check. */
+static void
+log_of_parts(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    if (strcmp(id, "HT-INVALID") == 0) {
+        log_of_node(level, id, text, arg);
+    }
+}
+
+static ht_err check_node(ht_config config)
+{
+    config.log = log_of_node;
+    config.log_level = HT_LOG_WARN;
+    return hti_node_check(&config);
+}
+
 static int check_parts(const ht_config_file *file)
 {
     const ht_config config = {
-        .hidden = true, .threads = 1, .log = client_log_nothing};
+        .hidden = true, .threads = 1, .log = log_of_parts};
     ht_node *node = NULL;
     ht_err err = ht_node_start(&config, &node);
     int code = err == HT_OK ? EXIT_OK : fail("the node", ht_start_error(), err);
@@ -61,7 +95,7 @@ static int check_parts(const ht_config_file *file)
     return code;
 }
 
-int start_check(ht_config_file *file)
+int start_check(ht_config_file *file, bool is_strict)
 {
     const ht_config *config;
     const char *warning;
@@ -70,10 +104,14 @@ int start_check(ht_config_file *file)
 
     for (size_t i = 0; (warning = hti_config_warning(file, i)) != NULL; i++) {
         cli_error("%s", warning);
+        warnings++;
     }
-    err = err == HT_OK ? hti_node_check(config) : err;
+    err = err == HT_OK ? check_node(*config) : err;
     code = err == HT_OK ? check_parts(file)
                         : fail("the node", ht_start_error(), err);
+    if (code == EXIT_OK && is_strict && warnings > 0) {
+        code = cli_fail("the configuration has warnings");
+    }
     if (code == EXIT_OK) {
         say("the configuration is valid\n");
     }

@@ -4,6 +4,7 @@
  * secrets with which nodes authenticate each other) again.
  * ht_node_set_access() does the same, and also replaces the rules that say what
  * other nodes may do. */
+#include "node/config/ignored.h"
 #include "node/net/conn.h"
 
 /* Reads all files again, and fails if any is wrong.  access NULL: the rules
@@ -71,6 +72,13 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     pthread_mutex_lock(&server->reload_lock);
     err = read_again(server, access, &new_access, &keys, &tls);
     if (err == HT_OK) {
+        if (access != NULL) {
+            hti_warn_of_access(&server->log, access, new_access->policy);
+        } else {
+            hti_warn_of_tls(&server->log, server->settings,
+                            server->settings->peers,
+                            server->settings->peers_count);
+        }
         use(server, new_access, keys, tls);
         hti_log(&server->log, HT_LOG_INFO, "HT-NODE-RELOAD",
                 "node=%s cookies=%zu hashed=%zu", server->settings->full_name,

@@ -14,6 +14,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "node/admin/admin.h"
+#include "node/config/ignored.h"
 #include "node/config/table.h"
 #include "node/discovery/lan.h"
 #include "node/host.h"
@@ -312,6 +313,9 @@ static ht_err read_security(struct hti_server *server,
         hti_access_new(server->settings, &config->access, &server->access);
 
     if (err == HT_OK) {
+        hti_warn_of_config(&server->log, server->settings, config);
+        hti_warn_of_access(&server->log, &config->access,
+                           server->access->policy);
         err = hti_settings_keys(server->settings, server->access, NULL,
                                 &server->log, ret_keys);
     }
@@ -541,21 +545,6 @@ static void log_failure(const ht_config *config, ht_err err)
             ht_errname(err), ht_start_error());
 }
 
-/* An array without its count is empty.  That is allowed, but seldom meant. */
-static void check_counts(ht_node *node, const ht_config *config)
-{
-    if (config->peers != NULL && config->peers_count == 0) {
-        ht_log_mistake(node, "ht_config",
-                       "peers is set, but peers_count is 0, so the node "
-                       "connects to none of them");
-    }
-    if (config->listeners != NULL && config->listeners_count == 0) {
-        ht_log_mistake(node, "ht_config",
-                       "listeners is set, but listeners_count is 0, so the "
-                       "node opens none of them");
-    }
-}
-
 /* Adds the signals that the calling thread does not block. */
 static void add_unblocked(sigset_t *set)
 {
@@ -572,12 +561,19 @@ static void add_unblocked(sigset_t *set)
 ht_err ht_node_start(const ht_config *config, ht_node **ret_node)
 {
     sigset_t unblocked;
+    ht_err err;
 
     (void)sigemptyset(&unblocked);
     if (config != NULL && config->inherit_signal_mask) {
         add_unblocked(&unblocked);
     }
-    return hti_node_start(config, &unblocked, ret_node);
+    err = hti_node_start(config, &unblocked, ret_node);
+    if (err == HT_OK) {
+        const struct hti_server *server = hti_server_of(*ret_node);
+
+        hti_warn_of_masks(&server->log, server->settings, config);
+    }
+    return err;
 }
 
 ht_err hti_node_start(const ht_config *config,
@@ -630,7 +626,6 @@ ht_err hti_node_start(const ht_config *config,
         server_free(server);
         return err;
     }
-    check_counts(server->node, config);
     hti_log(&server->log, HT_LOG_INFO, "HT-NODE-START",
             "node=%s incarnation=%llu version=%s", settings->full_name,
             (unsigned long long)server->incarnation, ht_version());

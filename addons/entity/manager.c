@@ -198,6 +198,10 @@ static ht_err configure(struct hte_manager *manager)
     const char *invalid = HTI_WHY_INVALID(config);
     char why[256];
 
+    hti_warn_if(manager->node, "ht_entity_config",
+                config->alone && (config->store != NULL ||
+                                  config->lease_ms != 0 || config->weight != 0),
+                "store, lease and weight have no effect; remove them or alone");
     if (invalid == NULL &&
         hti_settings_fill(hte_settings, config, sizeof(*config), why,
                           sizeof(why)) != HT_OK) {
@@ -420,6 +424,9 @@ ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
                        type->actor.name);
         return hti_invalid(node, "ht_entity_type", why);
     }
+    hti_warn_if(node, "ht_entity_type",
+                type->storage_arg != NULL && type->storage == NULL,
+                "storage_arg has no effect; set storage");
     spec = *type;
     if (spec.waiting_max == 0) {
         spec.waiting_max = spec.actor.mailbox_messages_max;

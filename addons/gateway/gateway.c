@@ -197,6 +197,7 @@ static ht_err build(struct ht_gateway *g,
     ht_err err = configure(g, config, why, len);
 
     if (err == HT_OK) {
+        gw_warn_of_config(g->node, config);
         err = open_loops(g, why, len);
     }
     if (err == HT_OK) {
@@ -242,6 +243,9 @@ ht_err gw_check(ht_node *node, const ht_gateway_config *config)
     struct ht_gateway *g = gateway_new(node);
     ht_err err = g != NULL ? configure(g, config, why, sizeof(why)) : HT_ENOMEM;
 
+    if (err == HT_OK) {
+        gw_warn_of_config(node, config);
+    }
     ht_gateway_free(g);
     return err == HT_OK ? HT_OK : fail(node, err, why);
 }
@@ -389,6 +393,7 @@ ht_err ht_gateway_set_rules(ht_gateway *gateway,
                     "err=%s text=\"%s\"", ht_errname(err), why);
         return err;
     }
+    gw_warn_of_rules(gateway->node, config);
     rules->older = atomic_load(&gateway->rules);
     while (
         !atomic_compare_exchange_weak(&gateway->rules, &rules->older, rules)) {

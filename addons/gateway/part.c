@@ -277,7 +277,11 @@ static ht_err whole(const ht_config_file *file, ht_gateway_config *ret_config)
     while ((at = ht_config_next(file, "clients", at)) != NULL) {
         count += at->targets_count;
     }
-    rules = calloc(count + 1, sizeof(*rules));
+    if (count == 0) {
+        *ret_config = config;
+        return HT_OK;
+    }
+    rules = calloc(count, sizeof(*rules));
     if (rules == NULL) {
         return HT_ENOMEM;
     }
@@ -313,8 +317,8 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     if (err != HT_OK) {
         return err;
     }
-    config.issuers = issuers;
     while ((issuer = ht_config_next(file, "issuer", issuer)) != NULL) {
+        config.issuers = issuers;
         issuers[config.issuers_count++] = *issuer;
     }
     if (config.port != 0 || config.rules_count > 0 ||

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/report/invalid.h"
 #include "base/report/reserved.h"
 #include "base/report/setting.h"
 #include "base/text/ip.h"
@@ -32,6 +33,45 @@ static ht_err check(ht_gateway_config *c, char *why, size_t why_len)
         return HT_OK;
     }
     return HT_ECONFIG;
+}
+
+/* ---- settings without effect -------------------------------------------- */
+
+static void warn_if(ht_node *node, bool is_ignored, const char *why)
+{
+    hti_warn_if(node, "ht_gateway_config", is_ignored, why);
+}
+
+void gw_warn_of_rules(ht_node *node, const ht_gateway_config *c)
+{
+    warn_if(node, HTI_LACKS_COUNT(c, public_targets));
+    warn_if(node, HTI_LACKS_COUNT(c, rules));
+}
+
+void gw_warn_of_config(ht_node *node, const ht_gateway_config *c)
+{
+    gw_warn_of_rules(node, c);
+    warn_if(node, HTI_LACKS_COUNT(c, origins));
+    warn_if(node, HTI_LACKS_COUNT(c, names));
+    warn_if(node, HTI_LACKS_COUNT(c, trusted_proxies));
+    warn_if(node, HTI_LACKS_COUNT(c, issuers));
+    warn_if(node, HTI_LACKS_COUNT(c, grpc_services));
+    warn_if(node, c->prefer_http2 && c->certificate == NULL,
+            "prefer_http2 has no effect; set certificate");
+    warn_if(
+        node,
+        c->rules_count > 0 && c->token_key_file == NULL &&
+            c->issuers_count == 0,
+        "the rules for claims have no effect; set token_key_file or an issuer");
+    for (size_t i = 0; c->issuers != NULL && i < c->issuers_count; i++) {
+        const ht_gateway_issuer *at = &c->issuers[i];
+
+        warn_if(node,
+                at->keys_file != NULL && (at->ca != NULL || at->proxy != NULL ||
+                                          at->certificate != NULL),
+                "ca, proxy and certificate of an issuer have no effect; remove "
+                "them or keys_file");
+    }
 }
 
 /* ---- the copy ----------------------------------------------------------- */

@@ -19,4 +19,9 @@ void gw_config_free(ht_gateway_config *config); /* does nothing for NULL */
 /* Whether no list has a NULL in it. */
 bool gw_config_is_whole(const ht_gateway_config *config);
 
+/* These log the fields that have no effect.  The first looks only at those that
+ * ht_gateway_set_rules() takes. */
+void gw_warn_of_rules(ht_node *node, const ht_gateway_config *config);
+void gw_warn_of_config(ht_node *node, const ht_gateway_config *config);
+
 #endif /* GW_SETTINGS_H */

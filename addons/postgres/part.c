@@ -15,6 +15,7 @@
 #include "addons/postgres/storage.h"
 #include "addons/store/kv/request/client.h"
 #include "base/os/error_message.h"
+#include "base/report/invalid.h"
 #include "base/report/setting.h"
 #include "base/text/utf8.h"
 
@@ -180,6 +181,9 @@ ht_err htp_part_check(ht_node *node, const ht_config_file *file)
         for (size_t i = 0; err == HT_OK && i < at->types_count; i++) {
             err = assign(node, at, at->types[i]);
         }
+        hti_warn_if(node, "postgres", err == HT_OK && !is_used(file, at),
+                    "a section [postgres] has no effect; set its types, or "
+                    "name it in postgres of [kv]");
         if (err == HT_OK && is_used(file, at)) {
             err = check_password(at);
         }

@@ -10,6 +10,7 @@
 #define BASE_REPORT_INVALID_H
 
 #include <hardtack/layer.h>
+#include <hardtack/node.h>
 
 #include "base/os/error_message.h"
 #include "base/report/reserved.h"
@@ -34,5 +35,22 @@ hti_invalid(ht_node *node, const char *type, const char *problem)
     ht_log_mistake(node, type, problem);
     return HT_EINVAL;
 }
+
+/* Warns of a field that has no effect, if is_ignored is true.  The rate is not
+ * limited, so use it only where something starts or is reloaded. */
+static inline void
+hti_warn_if(ht_node *node, const char *type, bool is_ignored, const char *why)
+{
+    if (is_ignored) {
+        ht_node_log(node, HT_LOG_WARN, "HT-INVALID", "type=%s why=%s", type,
+                    why);
+    }
+}
+
+/* Yields the last two arguments of that function for an array without its
+ * count.  Such an array is empty, which is allowed but seldom meant. */
+#define HTI_LACKS_COUNT(given, array)                                          \
+    (given)->array != NULL && (given)->array##_count == 0,                     \
+        #array " is set, but " #array "_count is 0, so it has no effect"
 
 #endif /* BASE_REPORT_INVALID_H */

@@ -65,6 +65,12 @@ static ht_err add_listener(struct hti_settings *s,
     struct hti_listen_config *to = &s->listens[s->listens_count];
     ht_err err = listen_address(s, from, to);
 
+    if (err == HT_OK && (from->encryption == HT_ENCRYPT_COOKIE ||
+                         from->encryption == HT_ENCRYPT_NONE)) {
+        err = hti_start_fail(
+            HT_ECONFIG,
+            "the encryption of a listener is a mask; use HT_ENCRYPT_BIT()");
+    }
     if (err == HT_OK) {
         err =
             hti_settings_check(hti_listen_settings, &section, sizeof(section));

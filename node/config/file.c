@@ -760,8 +760,9 @@ static ht_err add_access(ht_config_file *file, ht_access *access)
     if (roles == NULL || rules == NULL) {
         return HT_ENOMEM;
     }
-    *access = (ht_access){.roles = roles, .rules = rules};
+    *access = (ht_access){.rules = count > 0 ? rules : NULL};
     while ((role = ht_config_next(file, "role", role)) != NULL) {
+        access->roles = roles;
         roles[access->roles_count++] = role->role;
         if (role->deny_user) {
             rules[access->rules_count++] =
@@ -785,10 +786,11 @@ static ht_err add_role_times(ht_config_file *file, ht_config_more *more)
     if (times == NULL) {
         return HT_ENOMEM;
     }
-    more->role_times = times;
+    more->role_times = NULL;
     more->role_times_count = 0;
     while ((role = ht_config_next(file, "role", role)) != NULL) {
         if (role->heartbeat_ms != 0 || role->silence_ms != 0) {
+            more->role_times = times;
             times[more->role_times_count++] =
                 (ht_role_times){.role = role->role.name,
                                 .heartbeat_ms = role->heartbeat_ms,

@@ -2,6 +2,7 @@
 /* reload.c - reads a node's configuration file again after SIGHUP, and applies
  * the settings that can change while the node runs. */
 #include "base/report/setting.h"
+#include "node/config/ignored.h"
 #include "node/program/program.h"
 #include "node/server/server.h"
 
@@ -147,6 +148,9 @@ ht_err hti_program_reload(struct hti_program *program)
     if (err != HT_OK) {
         ht_config_free(after);
         return err;
+    }
+    if (server->child == NULL) {
+        hti_warn_of_config(&server->log, server->settings, config);
     }
     reload_parts(program, after);
     hti_config_differences(program->file, after, on_difference, program);

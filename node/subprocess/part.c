@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "actor/run/wait.h"
+#include "base/report/invalid.h"
 #include "base/report/reserved.h"
 #include "base/report/setting.h"
 #include "node/config/file.h"
@@ -137,7 +138,8 @@ static ht_err complete_path(const ht_subprocess_spec *spec,
 }
 
 /* Makes a checked copy with all defaults filled in. */
-static ht_err complete(const ht_subprocess_spec *given,
+static ht_err complete(ht_node *node,
+                       const ht_subprocess_spec *given,
                        ht_subprocess_spec **ret_spec)
 {
     ht_subprocess_spec spec = *given;
@@ -172,6 +174,10 @@ static ht_err complete(const ht_subprocess_spec *given,
     if (err != HT_OK) {
         return err;
     }
+    hti_warn_if(node, "ht_subprocess_spec",
+                given->watch && given->probation_ms != 0 &&
+                    given->probation_ms != HT_INFINITE,
+                "probation has no effect; remove it or watch");
     spec.args = spec.args != NULL ? spec.args : "";
     *ret_spec = hti_spec_copy(&spec);
     return *ret_spec != NULL
@@ -207,7 +213,7 @@ ht_err ht_subprocess_start(ht_node *node,
     }
     err = check_node(node);
     if (err == HT_OK) {
-        err = complete(spec, &request.spec);
+        err = complete(node, spec, &request.spec);
     }
     return err == HT_OK
                ? hti_manager_ask(node, hti_subprocess_add, &request, ret_ref)
@@ -300,7 +306,7 @@ apply(ht_node *node, const ht_config_file *file, const ht_subprocess_spec *at)
     ht_err err = check_node(node);
 
     if (err == HT_OK) {
-        err = complete(at, &request.spec);
+        err = complete(node, at, &request.spec);
     }
     return err == HT_OK ? hti_manager_ask(node, apply_section, &request, NULL)
                         : err;
@@ -347,13 +353,12 @@ ht_err hti_subprocess_part_check(ht_node *node, const ht_config_file *file)
     char why[HTI_CODE_WHY_BYTES];
     ht_err err = HT_OK;
 
-    (void)node;
     while (err == HT_OK &&
            (at = ht_config_next(file, "subprocess", at)) != NULL) {
         ht_subprocess_spec *spec = NULL;
         struct hti_code code;
 
-        err = complete(at, &spec);
+        err = complete(node, at, &spec);
         if (err == HT_OK && hti_spec_read_code(spec, &code, why) != HT_OK) {
             err = hti_start_fail(HT_ECONFIG, "%s: %s", at->name, why);
         } else if (err == HT_OK) {

@@ -99,6 +99,18 @@ static ht_err take_config(const ht_kv_config *config, ht_kv_config *ret_config)
     return err;
 }
 
+void hts_kv_warn_of_ignored(ht_node *node, const ht_kv_config *c)
+{
+    bool tunes_raft = (c->heartbeat_ms | c->election_ms | c->segment_bytes |
+                       c->trailing_entries) != 0 ||
+                      c->secret_file != NULL;
+
+    hti_warn_if(node, "ht_kv_config", HTI_LACKS_COUNT(c, members));
+    hti_warn_if(node, "ht_kv_config", tunes_raft && c->postgres != NULL,
+                "heartbeat, election, segment_bytes, trailing_entries and "
+                "secret_file have no effect beside postgres; remove them");
+}
+
 ht_err hts_kv_check_config(const ht_kv_config *from)
 {
     struct hts_kv_list list;
@@ -134,6 +146,7 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
     if (err != HT_OK) {
         return err;
     }
+    hts_kv_warn_of_ignored(node, from);
     fit_to_machine(node, &config);
     kv = calloc(1, sizeof(*kv));
     if (kv == NULL) {

@@ -115,17 +115,22 @@ static bool has_member(const ht_kv_config *config)
     return config->directory != NULL || config->postgres != NULL;
 }
 
-ht_err hts_kv_part_check(ht_node *node, const ht_config_file *file)
+static ht_err check(const ht_config_file *file)
 {
     const ht_kv_config *config = ht_config_get(file, &ht_kv_part);
 
-    (void)node;
     if (config->postgres != NULL && !has_database(file, config->postgres)) {
         hts_raft_set_error("[kv]", "postgres must be the label of a section "
                                    "[postgres LABEL] of this file");
         return HT_ECONFIG;
     }
     return has_member(config) ? hts_kv_check_config(config) : HT_OK;
+}
+
+ht_err hts_kv_part_check(ht_node *node, const ht_config_file *file)
+{
+    hts_kv_warn_of_ignored(node, ht_config_get(file, &ht_kv_part));
+    return check(file);
 }
 
 /* Every node has a front for the store; a member runs only if it is
@@ -140,7 +145,7 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     if (ht_is_subprocess(node)) {
         return HT_OK; /* it uses its parent's front */
     }
-    err = hts_kv_part_check(node, file);
+    err = check(file);
     if (err == HT_OK && has_member(config)) {
         err = ht_kv_start(node, config, &kv);
     }

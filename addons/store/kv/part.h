@@ -13,6 +13,8 @@ extern const ht_setting hts_kv_settings[];
  * database.  After an error, ht_raft_start_error() has the reason. */
 HT_MUSTUSE ht_err hts_kv_check_config(const ht_kv_config *from);
 HT_MUSTUSE ht_err hts_kv_part_check(ht_node *node, const ht_config_file *file);
+/* Logs the fields of config that have no effect. */
+void hts_kv_warn_of_ignored(ht_node *node, const ht_kv_config *config);
 
 /* Whether a member whose log is a table can use it.  Any thread. */
 bool hts_kv_table_is_up(const ht_kv *kv);

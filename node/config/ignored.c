@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/config/ignored.h"
+
+#include <hardtack/actor.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/report/invalid.h"
+#include "base/text/node_name.h"
+#include "node/config/internal.h"
+
+#define TLS_BIT HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)
+/* The most lines about the elements of one array. */
+#define LINES_MAX 5
+
+static void warn_if(const struct hti_log *log, bool is_ignored, const char *why)
+{
+    if (is_ignored) {
+        hti_log(log, HT_LOG_WARN, "HT-INVALID", "type=ht_config why=%s", why);
+    }
+}
+
+/* ---- certificates ------------------------------------------------------- */
+
+static ht_encryption encryption_of(const struct hti_settings *s,
+                                   const ht_peer_config *peer)
+{
+    return hti_settings_encryption(s, peer->address, peer->encryption);
+}
+
+/* Returns whether the certificate serves Erlang nodes or one of the peers. */
+static bool is_shown(const struct hti_settings *s,
+                     const ht_peer_config *peers,
+                     size_t count)
+{
+    bool is =
+        hti_settings_has_erlang(s) && s->c.erlang_encryption == HT_ENCRYPT_TLS;
+
+    for (size_t i = 0; i < count; i++) {
+        is |= encryption_of(s, &peers[i]) == HT_ENCRYPT_TLS;
+    }
+    return is;
+}
+
+static bool asks_nobody(const struct hti_settings *s)
+{
+    return s->c.tls_cert_file != NULL && hti_settings_takes(s, ~TLS_BIT) &&
+           !hti_settings_takes(s, TLS_BIT);
+}
+
+void hti_warn_of_tls(const struct hti_log *log,
+                     const struct hti_settings *s,
+                     const ht_peer_config *peers,
+                     size_t count)
+{
+    bool is_used =
+        s->c.encryption == HT_ENCRYPT_TLS || is_shown(s, peers, count);
+    bool has_idle_name = false;
+
+    for (size_t i = 0; i < count; i++) {
+        has_idle_name |= peers[i].server_name != NULL &&
+                         encryption_of(s, &peers[i]) == HT_ENCRYPT_NONE;
+    }
+    warn_if(log, asks_nobody(s) && !is_used,
+            "tls_cert_file is set, but no listener asks its peers for a "
+            "certificate; set encryption = tls");
+    warn_if(log, has_idle_name,
+            "server_name of a peer has no effect; set encryption = tls");
+}
+
+void hti_warn_of_masks(const struct hti_log *log,
+                       const struct hti_settings *s,
+                       const ht_config *c)
+{
+    bool has_constant = false;
+
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        has_constant |= c->listeners[i].encryption == HT_ENCRYPT_TLS;
+    }
+    warn_if(log,
+            has_constant && asks_nobody(s) &&
+                (s->c.encryption == HT_ENCRYPT_TLS ||
+                 !is_shown(s, s->peers, s->peers_count)),
+            "the encryption of a listener is a mask, in which HT_ENCRYPT_TLS "
+            "means the cookie; write HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)");
+}
+
+static bool ignores_client_cert(const struct hti_settings *s,
+                                const ht_listener_config *l)
+{
+    unsigned mask =
+        l->encryption != 0 ? l->encryption : HT_ENCRYPT_BIT(s->c.encryption);
+    ht_protocol protocol = l->protocol != 0 ? l->protocol : s->c.protocol;
+
+    return l->client_cert != 0 && ((mask & TLS_BIT) == 0 ||
+                                   (l->client_cert == HT_CLIENT_CERT_OPTIONAL &&
+                                    protocol != HT_PROTOCOL_ANY));
+}
+
+/* ---- rules -------------------------------------------------------------- */
+
+static bool can_match(const char *peer)
+{
+    const char *at = strchr(peer, '@');
+
+    if (strchr(peer, '*') == NULL) {
+        return at != NULL && hti_is_node_part(peer, (size_t)(at - peer)) &&
+               hti_is_node_host(at + 1);
+    }
+    return strpbrk(peer, " ,") == NULL &&
+           (at == NULL ||
+            (at != peer && at[1] != '\0' && strchr(at + 1, '@') == NULL));
+}
+
+/* The requests between entity managers carry the user in their arguments. */
+static bool evades_denial(const struct hti_policy *policy, const ht_rule *rule)
+{
+    const struct hti_object manager = {.text = HT_ENTITIES, .system = true};
+    const struct hti_principal who = {
+        .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
+        .name = rule->role != NULL ? rule->role : rule->peer};
+
+    return strcmp(rule->target, HTI_DENY_USER) == 0 &&
+           hti_may(policy, &who, HTI_SEND, &manager, "");
+}
+
+static const char *why_weak(const struct hti_policy *policy,
+                            const ht_rule *rule)
+{
+    if (rule->peer != NULL && !can_match(rule->peer)) {
+        return "peer matches no node, so the rule restricts nobody; write one "
+               "NAME@HOST in each rule";
+    }
+    return evades_denial(policy, rule)
+               ? "deny user does not protect entities from a node that may "
+                 "send anything to " HT_ENTITIES "; allow TYPE/* instead"
+               : NULL;
+}
+
+void hti_warn_of_access(const struct hti_log *log,
+                        const ht_access *access,
+                        const struct hti_policy *policy)
+{
+    const char *last = "";
+    unsigned lines = 0;
+
+    warn_if(log, HTI_LACKS_COUNT(access, rules));
+    warn_if(log, HTI_LACKS_COUNT(access, roles));
+    for (size_t i = 0;
+         access->rules != NULL && i < access->rules_count && lines < LINES_MAX;
+         i++) {
+        const ht_rule *rule = &access->rules[i];
+        const char *whom = rule->role != NULL ? rule->role : rule->peer;
+        const char *why = why_weak(policy, rule);
+
+        /* A section [allow] has a rule for each of its targets. */
+        if (why != NULL && strcmp(whom, last) != 0) {
+            hti_log(log, HT_LOG_WARN, "HT-INVALID",
+                    "type=ht_rule why=%s for=%s", why, whom);
+            last = whom;
+            lines++;
+        }
+    }
+}
+
+/* ---- the rest ----------------------------------------------------------- */
+
+static void warn_of_erlang(const struct hti_log *log, const ht_config *c)
+{
+    bool is_set = c->erlang_encryption == HT_ENCRYPT_TLS || c->epmd_port != 0 ||
+                  c->no_epmd || c->erlang_silence_ms != 0 || c->erlang_hidden;
+
+    warn_if(log,
+            is_set && c->erlang_cookie == NULL && c->erlang_cookie_file == NULL,
+            "the settings for Erlang have no effect; set erlang_cookie_file");
+    warn_if(log, c->erlang_address != NULL && c->erlang_port == 0,
+            "erlang_address has no effect; set erlang_port");
+    warn_if(log, c->epmd_port != 0 && c->no_epmd,
+            "epmd_port has no effect; remove it or no_epmd");
+}
+
+/* The service and the resource only describe the program, which may well set
+ * them whether or not its environment names a collector. */
+static void warn_of_tracing(const struct hti_log *log,
+                            const ht_config *c,
+                            const ht_config_more *more)
+{
+    bool has_collector =
+        c->trace_collector != NULL ||
+        (!c->hidden && (getenv("OTEL_EXPORTER_OTLP_ENDPOINT") != NULL ||
+                        getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != NULL));
+    bool is_set = c->trace_one_in != 0 || c->trace_timeout_ms != 0 ||
+                  c->trace_headers_file != NULL || c->trace_ca != NULL ||
+                  more->trace_proxy != NULL ||
+                  more->trace_certificate != NULL ||
+                  more->trace_private_key != NULL;
+
+    warn_if(log, is_set && !has_collector,
+            "the settings for exporting traces have no effect; set "
+            "trace_collector");
+}
+
+void hti_warn_of_config(const struct hti_log *log,
+                        const struct hti_settings *s,
+                        const ht_config *c)
+{
+    const ht_config_more *more = c->more != NULL ? c->more : s->c.more;
+    bool has_idle_cert = false;
+
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        has_idle_cert |= ignores_client_cert(s, &c->listeners[i]);
+    }
+    hti_warn_of_tls(log, s, c->peers, c->peers_count);
+    warn_if(log, has_idle_cert,
+            "client_cert of a listener has no effect; set encryption = tls, "
+            "and for optional also protocol = any");
+    warn_if(log, HTI_LACKS_COUNT(c, peers));
+    warn_if(log, HTI_LACKS_COUNT(c, listeners));
+    warn_if(log, HTI_LACKS_COUNT(more, role_times));
+    warn_if(log, c->advertise != NULL && !hti_settings_takes(s, ~0u),
+            "advertise opens no listener; set port");
+    warn_if(log, c->threads > 1 && c->single_threaded,
+            "threads has no effect; remove it or single_threaded");
+    warn_if(log, c->hidden && c->resume == HT_RESUME_YES,
+            "resume = yes has no effect on a hidden node; set resume = always");
+    warn_of_erlang(log, c);
+    warn_of_tracing(log, c, more);
+}
