@@ -15,6 +15,7 @@
 #include "node/config/table.h"
 #include "node/os/machine.h"
 #include "node/os/tls_files.h"
+#include "node/os/trusted_file.h"
 
 /* Peers get the name with a port after it. */
 #define FULL_NAME_BYTES_MAX (HTI_NAME_BYTES_MAX - (int)sizeof("65535"))
@@ -357,9 +358,10 @@ static ht_err take_cookies(struct hti_settings *s)
     ht_err err = HT_OK;
 
     if (text == NULL && s->c.cookie_env != NULL) {
-        return hti_start_fail(HT_ECONFIG,
-                              "the cookie's environment variable %s is not set",
-                              s->c.cookie_env);
+        return hti_start_fail(
+            HT_ECONFIG, "the cookie's environment variable %s is not set",
+            hti_looks_secret(s->c.cookie_env) ? HTI_NOT_SHOWN
+                                              : s->c.cookie_env);
     }
     if (text != NULL) {
         /* A weak cookie may be any bytes, so its line ends belong to it. */

@@ -24,6 +24,8 @@ static const struct {
     [HTI_TRUSTED_SETTINGS] = {022, "written", "go-w"},
 };
 
+#define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
 static ht_err failed(const char *path, char *why, size_t why_len)
 {
     int error = errno;
@@ -108,6 +110,20 @@ static ht_err check_open(int fd,
     return HT_OK;
 }
 
+bool hti_looks_secret(const char *name)
+{
+    const char *last = strrchr(name, '/');
+    size_t len = strlen(name);
+
+    last = last != NULL ? last + 1 : name;
+    last += strspn(last, "\"' ");
+    /* These are the forms of `hardtack cookie`, of Erlang, and of base64. */
+    return strspn(last, CAPITALS "abcdefghijklmnopqrstuvwxyz0123456789") >=
+               32 ||
+           (strlen(last) == 20 && strspn(last, CAPITALS) == 20) ||
+           (len >= 24 && name[len - 1] == '=');
+}
+
 ht_err hti_trusted_file_open(const char *path,
                              enum hti_trusted_kind kind,
                              int *ret_fd,
@@ -120,7 +136,10 @@ ht_err hti_trusted_file_open(const char *path,
     ht_err err;
 
     if (fd < 0) {
-        return failed(path, why, why_len);
+        return failed(kind == HTI_TRUSTED_SECRET && hti_looks_secret(path)
+                          ? "a secret file " HTI_NOT_SHOWN
+                          : path,
+                      why, why_len);
     }
     err = check_open(fd, path, kind, why, why_len);
     if (err != HT_OK) {

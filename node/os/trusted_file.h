@@ -31,6 +31,12 @@ enum hti_trusted_kind {
     HTI_TRUSTED_SETTINGS,
 };
 
+/* Returns whether a secret seems to stand in place of the name of its file or
+ * variable.  A message then has HTI_NOT_SHOWN instead of that name. */
+bool hti_looks_secret(const char *name);
+#define HTI_NOT_SHOWN                                                          \
+    "(its name looks like the secret itself, and is not shown)"
+
 /* Checks the owner and the permissions of path, and opens the file for reading.
  * Returns HT_ENOENT, HT_EACCES or HT_EIO, with a text in why that begins with
  * the path. */
