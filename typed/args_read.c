@@ -6,6 +6,9 @@
  * The functions accept two encodings, and detect which one they are given.  One
  * is the binary encoding that args.c writes and describes.  The other is Erlang
  * terms, which Erlang and Elixir nodes send. */
+#include <stdatomic.h>
+#include <stdio.h>
+
 #include "actor/runtime.h"
 #include "base/data/bytes.h"
 #include "base/report/invalid.h"

@@ -1,18 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_failures.c - a failure is logged once where it happens, whoever else
  * learns of it. */
+#include <hardtack/entity.h>
+
 #include "tests/node/fixture.h"
 
 static struct log lines = LOG_INIT;
 static ht_node *node;
 static ht_actor *me;
 
+/* A busy machine causes other warnings, such as HT-ACTOR-SLOW. */
+static void
+keep(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    if (level >= HT_LOG_WARN &&
+        (strcmp(id, "HT-ACTOR-FAILED") == 0 || strcmp(id, "HT-INVALID") == 0)) {
+        log_line(level, id, text, arg);
+    }
+}
+
 static int setup(void **state)
 {
     ht_config config = node_config("a", HT_ENCRYPT_DEFAULT, &lines);
 
     (void)state;
-    config.log_level = HT_LOG_WARN;
+    config.log = keep;
     node = node_start(&config);
     CHECK_OK(ht_attach(node, NULL, &me));
     return 0;
@@ -159,6 +171,20 @@ TEST(test_a_cast_that_is_not_understood)
     check_only_line("HT-INVALID", "has no method Typo");
     refuse(ref, "Garbled");
     check_only_line("HT-INVALID", "cannot read the arguments of Garbled");
+}
+
+TEST(test_an_entity)
+{
+    const ht_dest to = {.name = "cart/ann"};
+
+    CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
+    CHECK_OK(ht_entity_host(
+        node,
+        &(ht_entity_type){.actor = {.name = "cart", .behavior = &plain}}));
+    CHECK_OK(ht_cast_to(node, &to, "Typo", NULL, 0));
+    log_expect(&lines, "actor=\"cart/ann\"", "has no method Typo");
+    CHECK_OK(ht_cast_to(node, &to, "Work", NULL, 0));
+    log_expect(&lines, "HT-ACTOR-FAILED actor=\"cart/ann\"", "method=\"Work\"");
 }
 
 static bool is_left_out(ht_ref ref)

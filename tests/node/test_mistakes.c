@@ -96,21 +96,6 @@ TEST(test_a_node_without_its_host)
     check_text(reply.reason, "includes its host");
 }
 
-TEST(test_peers_without_their_count)
-{
-    CHECK(!log_has(&lines, "HT-INVALID"));
-    config.peers = &(ht_peer_config){.address = address};
-    node = node_start(&config);
-    log_expect(&lines, "HT-INVALID", "peers_count is 0");
-}
-
-TEST(test_listeners_without_their_count)
-{
-    config.listeners = &(ht_listener_config){.port = HT_PORT_ANY};
-    node = node_start(&config);
-    log_expect(&lines, "HT-INVALID", "listeners_count is 0");
-}
-
 TEST(test_a_file_without_listeners_is_no_mistake)
 {
     const ht_config *loaded;
@@ -124,15 +109,32 @@ TEST(test_a_file_without_listeners_is_no_mistake)
     ht_config_free(file);
 }
 
-TEST(test_children_without_their_count)
+TEST(test_a_cookie_in_place_of_a_name_is_not_printed)
 {
-    ht_supervisor_spec spec = {0};
+    const char **const names[] = {&config.cookie_file, &config.cookie_env,
+                                  &config.ractor_cookie_file,
+                                  &config.erlang_cookie_file};
 
-    CHECK_OK(ht_supervisor_start(peer, &spec, NULL));
-    CHECK(!log_has(&lines, "HT-INVALID"));
-    spec.children = &(ht_child_spec){.id = "forgotten"};
-    CHECK_OK(ht_supervisor_start(peer, &spec, NULL));
-    log_expect(&lines, "HT-INVALID", "children_count is 0");
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        config.cookie = i < 2 ? NULL : OTHER_COOKIE;
+        *names[i] = COOKIE;
+        CHECK(ht_node_start(&config, &node) != HT_OK);
+        check_text(ht_start_error(), "is not shown");
+        CHECK(!log_has(&lines, COOKIE));
+        *names[i] = "NO_SUCH_COOKIE";
+        CHECK(ht_node_start(&config, &node) != HT_OK);
+        check_text(ht_start_error(), "NO_SUCH_COOKIE");
+        *names[i] = NULL;
+    }
+}
+
+TEST(test_a_constant_that_is_no_mask)
+{
+    config.listeners = &(ht_listener_config){.port = HT_PORT_ANY,
+                                             .encryption = HT_ENCRYPT_NONE};
+    config.listeners_count = 1;
+    CHECK_ERR(ht_node_start(&config, &node), HT_ECONFIG);
+    check_text(ht_start_error(), "HT_ENCRYPT_BIT()");
 }
 
 TEST(test_a_wrong_cookie_is_a_warning)

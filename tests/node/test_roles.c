@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node with many roles or peers in its rules, and nodes that connect to it.
  */
+#include <hardtack/layer.h>
 #include <linux/capability.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -103,6 +104,73 @@ TEST(test_each_role_has_its_own_rights)
 {
     check_roles(HT_ENCRYPT_COOKIE, ROLES);
     check_roles(HT_ENCRYPT_NONE, HTI_PLAIN_COOKIES_MAX - 1);
+}
+
+static ht_err call_for_ann(ht_node *edge)
+{
+    ht_err err;
+
+    CHECK_OK(ht_send_for_user("ann"));
+    err = call_echo(edge);
+    CHECK_OK(ht_send_for_user(NULL));
+    return err;
+}
+
+TEST(test_a_rule_denies_the_right_to_name_a_user)
+{
+    const ht_rule own[] = {
+        {names[0], .target = "echo"},
+        {names[1], .target = "echo"},
+        {names[0], .target = "deny user"},
+        {names[1], .target = "deny user"},
+    };
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
+    ht_node *hub, *device, *gateway;
+    struct echo echo = {0};
+
+    config.access = (ht_access){roles, 2, own, 3};
+    hub = node_start(&config);
+    echo_spawn(hub, &echo);
+    device = edge_start(hub, HT_ENCRYPT_COOKIE, 0);
+    gateway = edge_start(hub, HT_ENCRYPT_COOKIE, 1);
+    CHECK_OK(call_for_ann(gateway));
+    CHECK_ERR(call_for_ann(device), HT_EDENIED);
+    log_expect(&log_, "HT-NODE-DENIED", "verb=user");
+
+    CHECK_OK(ht_send_for_user("ann"));
+    for (int i = 0; i < 100; i++) {
+        CHECK_OK(ht_cast(device, ht_find(device, "echo"), "Note", NULL, 0));
+    }
+    ht_send_vouched(true); /* Python does that, and it names no user. */
+    CHECK_OK(call_echo(device));
+    ht_send_vouched(false);
+    CHECK_OK(call_echo(device));
+    assert_int_equal(echo.casts, 0);
+
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, 2, own, 4}));
+    CHECK(call_for_ann(gateway) != HT_OK);
+    WAIT_FOR(call_echo(gateway) == HT_OK);
+    CHECK_ERR(call_for_ann(gateway), HT_EDENIED);
+    ht_node_free(gateway);
+    ht_node_free(device);
+    ht_node_free(hub);
+}
+
+TEST(test_the_setting_deny_user_is_that_rule)
+{
+    const ht_config *config;
+    ht_config_file *file;
+
+    CHECK_OK(ht_config_load(NULL, NULL, &file));
+    CHECK_OK(ht_config_set(file, "node", "name", "hub"));
+    CHECK_OK(ht_config_set(file, "role gateway", "cookie_file", "a"));
+    CHECK_OK(ht_config_set(file, "role device", "cookie_file", "b"));
+    CHECK_OK(ht_config_set(file, "role device", "deny_user", "yes"));
+    CHECK_OK(ht_config_node(file, &config));
+    assert_int_equal(config->access.rules_count, 1);
+    assert_string_equal(config->access.rules[0].role, "device");
+    assert_string_equal(config->access.rules[0].target, "deny user");
+    ht_config_free(file);
 }
 
 TEST(test_strangers_cannot_have_more_cookies_tried)

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Failures and refused casts of Python actors reach the log once."""
+
+import logging
+
+import hardtack
+from support import Case, until
+
+
+class Picky(hardtack.Actor):
+    @hardtack.cast
+    def note(self, text: str) -> None:
+        raise hardtack.BadArguments(text)
+
+    def ask(self, text: str) -> None:
+        raise hardtack.BadArguments(text)
+
+
+class Warnings(Case):
+    async def test_a_refused_cast_is_a_warning_and_a_refused_call_is_not(self):
+        node = await self.node()
+        node.spawn(Picky(), name="picky")
+        with self.assertLogs("hardtack", logging.WARNING) as logged:
+            with self.assertRaises(hardtack.BadArguments):
+                await node.actor("picky").ask(text="refused call")
+            await node.actor("picky").note.cast(text="refused cast")
+            await until(lambda: any("refused cast" in line for line in logged.output))
+        (line,) = [line for line in logged.output if "refused" in line]
+        self.assertIn("note of picky", line)

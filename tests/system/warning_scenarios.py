@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A setting takes effect or warns.  tests/node/test_ignored.c has the table of all such settings."""
+import re
+import signal
+
+from harness import ROOT, contains, equal, scenario
+
+SECTION = (ROOT / "docs/security.md").read_text(encoding="utf-8").partition("\n## Certificates\n")[2].partition("\n## ")[0]
+COMMANDS = re.findall(r"^hardtack (.*)", SECTION, re.MULTILINE)
+NAMED = ["--hostname", "node1.example"]
+
+
+def certify(scene):
+    """Makes the files of the manual's section "Certificates", and returns its settings."""
+    scene.make_cookie()
+    for command in COMMANDS[:-1]:
+        scene.run(*command.replace("DIR", ".").split())
+    return re.search(r"```ini\n(.*?)```", SECTION, re.DOTALL)[1]
+
+
+def check(scene, text, *args, code=0):
+    return scene.run("start", "--check", "--name", "a", *NAMED, "--port", "any", "--config", scene.write("a.conf", text), *args, code=code)
+
+
+@scenario
+def the_section_on_certificates_works(scene):
+    equal(check(scene, certify(scene), "--strict").err, "")
+    node = scene.node("a", *NAMED, config=scene.path("a.conf"))
+    status = COMMANDS[-1].replace("HOST:PORT", node.address())
+    contains(scene.run(*status.split()).out, node.full)
+    equal(scene.run(*status.partition(" --tls")[0].split(), code=None).ok, False)
+    node.logged("HT-CONN-REFUSED")
+    equal("HT-INVALID" in node.log(), False)
+
+
+@scenario
+def a_check_a_start_and_a_reload_warn(scene):
+    right = certify(scene)
+    for text, warning in [(right.replace("encryption = tls\n", ""), "no listener asks"),
+                          (right + "[allow two]\npeer = b@h, c@h\ntargets = x, y\n", "matches no node")]:
+        equal(check(scene, text).err.count(warning), 1)
+        contains(check(scene, text, "--strict", code=1).err, warning)
+        scene.write("a.log", "")
+        node = scene.node("a", *NAMED, config=scene.path("a.conf"))
+        node.signal(signal.SIGHUP)
+        node.logged("HT-NODE-RELOADED")
+        equal(node.log().count(warning), 2)
+        node.stop()
+
+
+@scenario
+def a_strict_check_covers_the_add_ons(scene):
+    base = f"[security]\ncookie_file = {scene.make_cookie()}\n"
+    for text, cure in [("[gateway]\nport = any\nprefer_http2 = yes\n", None), ("[postgres db]\nurl = dbname=shop\n", "types = cart\n"),
+                       ("[entities]\nweight = 5\nalone = yes\n", None)]:
+        contains(check(scene, base + text, "--strict", code=1).err, "no effect")
+        equal(check(scene, base + (text + cure if cure else text.replace("yes", "no")), "--strict").err, "")
