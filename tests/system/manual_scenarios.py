@@ -110,6 +110,7 @@ def follow(scene, name):
         count += 1
     if count == 0:
         raise Failed(f"{name} has no commands")
+    check(terminal, "! grep HT-INVALID *.log", "")
     scene.note = f"{count} commands"
     return terminal
 
