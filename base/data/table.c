@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* table.c - has the hash functions for Hardtack's uthash tables (table.h).  It
- * also gives a large table more buckets earlier than uthash would. */
+ * also gives a table more buckets. */
 #include "base/data/table.h"
 
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <sodium.h>
 
@@ -13,17 +15,63 @@
 #define GROWTH            8
 #define EARLY_BUCKETS_MAX 16384 /* 256 KiB; from there uthash's rule holds */
 
+static void bucket_add(UT_hash_bucket *bucket, UT_hash_handle *hh)
+{
+    hh->hh_prev = NULL;
+    hh->hh_next = bucket->hh_head;
+    if (bucket->hh_head != NULL) {
+        bucket->hh_head->hh_prev = hh;
+    }
+    bucket->hh_head = hh;
+    bucket->count++;
+}
+
+/* Adds a bucket, which takes about half of the entries of an older one. */
+static void split(UT_hash_table *table)
+{
+    unsigned bit = 1u << (table->log2_num_buckets - 1);
+    UT_hash_bucket *high = &table->buckets[table->num_buckets++];
+    UT_hash_bucket *low = high - bit;
+    UT_hash_handle *hh = low->hh_head, *next;
+
+    *low = *high = (UT_hash_bucket){0};
+    for (; hh != NULL; hh = next) {
+        next = hh->hh_next;
+        bucket_add((hh->hashv & bit) != 0 ? high : low, hh);
+    }
+}
+
+bool hti_table_grow(UT_hash_table *table)
+{
+    unsigned count = table->num_buckets;
+
+    if (count / GROWTH >= table->num_items) {
+        return false;
+    }
+    if (count == 1u << table->log2_num_buckets) {
+        UT_hash_bucket *buckets =
+            reallocarray(table->buckets, count, 2 * sizeof(*buckets));
+
+        if (buckets == NULL) {
+            return false;
+        }
+        table->buckets = buckets;
+        table->log2_num_buckets++;
+    }
+    for (unsigned i = MIN(count, HTI_TABLE_SPLITS_MAX); i > 0; i--) {
+        split(table);
+    }
+    return true;
+}
+
 bool hti_in_growing_table(const struct UT_hash_handle *hh)
 {
     UT_hash_table *table = hh->tbl;
-    int no_memory = 0;
 
     if (table == NULL || table->num_items < table->num_buckets) {
         return table != NULL;
     }
-    while (!no_memory && table->num_buckets < EARLY_BUCKETS_MAX &&
-           table->num_buckets < GROWTH * table->num_items) {
-        HASH_EXPAND_BUCKETS(hh, table, no_memory);
+    while (table->num_buckets < EARLY_BUCKETS_MAX && hti_table_grow(table)) {
     }
     return true;
 }

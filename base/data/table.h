@@ -23,14 +23,39 @@ uint64_t hti_hash_alike(const void *data, size_t len, uint64_t seed);
     ((hashv) = hti_hash((keyptr), (keylen)))
 #include <uthash.h>
 
+/* uthash would move all entries when it doubles a table, which stops a node for
+ * too long if there are a million.  So its two macros for that are replaced by
+ * linear hashing: a large table splits only some of its buckets at a time.
+ * log2_num_buckets is rounded up, and gives the size of the array. */
+#if !defined(HASH_TO_BKT) || !defined(HASH_EXPAND_BUCKETS)
+#error "this version of uthash grows its tables in an unknown way"
+#endif
+#undef HASH_TO_BKT
+#undef HASH_EXPAND_BUCKETS
+#define HASH_TO_BKT(hashv, buckets, ret)                                       \
+    ((ret) = hti_table_bucket((hashv), (buckets)))
+#define HASH_EXPAND_BUCKETS(hh, table, oomed) ((void)hti_table_grow(table))
+
+#define HTI_TABLE_SPLITS_MAX                  4096u
+
+static inline unsigned hti_table_bucket(unsigned hash, unsigned buckets)
+{
+    unsigned mask = ~0u >> __builtin_clz(buckets - 1);
+
+    return hash & ((hash & mask) < buckets ? mask : mask >> 1);
+}
+
+/* Splits up to HTI_TABLE_SPLITS_MAX buckets.  Returns false if the table has
+ * plenty of buckets or memory is short.  The table still works then. */
+bool hti_table_grow(UT_hash_table *table);
+
 static inline bool hti_in_table(const struct UT_hash_handle *hh)
 {
     return hh->tbl != NULL;
 }
 
 /* hti_in_table() for tables that get thousands of entries at once.  It lets
- * them grow early and in large steps: uthash waits until chains are long, and
- * then moves all entries for each doubling. */
+ * them grow early and in large steps: uthash waits until chains are long. */
 bool hti_in_growing_table(const struct UT_hash_handle *hh);
 
 #endif /* BASE_DATA_TABLE_H */
