@@ -174,6 +174,11 @@ ht_err hti_cluster_set_connection_string(struct hti_cluster *c,
     return HT_OK;
 }
 
+void hti_cluster_skip_directory(struct hti_cluster *c)
+{
+    c->identity.skips_directory = true;
+}
+
 void hti_cluster_set_keys(struct hti_cluster *c, struct hti_keyring *keys)
 {
     struct hti_keyring *old;

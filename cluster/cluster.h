@@ -168,6 +168,9 @@ void hti_cluster_set_keys(struct hti_cluster *cluster,
 HT_MUSTUSE ht_err hti_cluster_set_role_times(struct hti_cluster *cluster,
                                              const ht_role_times *times,
                                              size_t count);
+/* Asks peers not to send their names and groups.  It suits a client that only
+ * calls actors by node and name.  Call it before the first connection. */
+void hti_cluster_skip_directory(struct hti_cluster *cluster);
 /* Returns the present key ring.  The caller must release the reference. */
 struct hti_keyring *hti_cluster_keys(struct hti_cluster *cluster);
 
@@ -367,12 +370,18 @@ int hti_link_conn_peek(struct hti_link_conn *conn,
 /* Reports that len of the bytes from hti_link_conn_peek() were written. */
 void hti_link_conn_written(struct hti_link_conn *conn, size_t len);
 /* Call this when there was nothing to write.  If it returns true, io->wake()
- * will announce the next bytes.  If it returns false, bytes were queued
- * meanwhile. */
+ * will announce the next bytes.  If it returns false, there may be more
+ * to write. */
 bool hti_link_conn_sleep(struct hti_link_conn *conn);
 /* Returns whether queued frames are held back until the peer acknowledges
  * earlier bytes. */
 bool hti_link_conn_is_held(const struct hti_link_conn *conn);
+/* These return whether the nodes still exchange their names and groups.  Each
+ * hti_link_conn_sleep() then encodes a slice of them, and a received byte is
+ * far more work than that of a message.  So the transport should do little of
+ * either before it serves its other connections. */
+bool hti_link_conn_sends_directory(const struct hti_link_conn *conn);
+bool hti_link_conn_receives_directory(const struct hti_link_conn *conn);
 /* Reports that the connection is closed.  why is the reason, and HT_OK means
  * end of file.  conn must not be used afterwards. */
 void hti_link_conn_closed(struct hti_link_conn *conn,

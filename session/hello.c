@@ -47,8 +47,9 @@ void hti_local_hello_init(struct hti_local_hello *local,
     hello->incarnation = self->incarnation;
     hello->has_nonce = true;
     hello->nonce = hti_pb_bytes(s->handshake->nonce, HTI_NONCE_BYTES);
-    hello->has_flags = self->hidden;
-    hello->flags = self->hidden ? HTI_HELLO_HIDDEN : 0;
+    hello->flags = (self->hidden ? HTI_HELLO_HIDDEN : 0u) |
+                   (self->skips_directory ? HTI_HELLO_NO_DIRECTORY : 0u);
+    hello->has_flags = hello->flags != 0;
     hello->has_frame_max = true;
     hello->frame_max = s->frame_max;
     hello->has_message_max = true;

@@ -66,6 +66,7 @@ enum hti_capability {
 #define HTI_OLD_GROUPS_MAX 65536u
 enum hti_hello_flag {
     HTI_HELLO_HIDDEN = 1 << 0, /* a client: do not announce or redial it */
+    HTI_HELLO_NO_DIRECTORY = 1 << 1, /* it needs no names and groups */
 };
 
 /* How the connection is protected; part of the transcript. */
@@ -85,6 +86,7 @@ struct hti_identity {
     uint8_t instance[HTI_INSTANCE_BYTES];
     uint64_t incarnation;
     bool hidden;
+    bool skips_directory;       /* HTI_HELLO_NO_DIRECTORY */
     bool erlang_hidden;         /* it is hidden from Erlang nodes only */
     uint32_t erlang_silence_ms; /* for them; 0: as for other peers */
     uint64_t lacks;             /* capabilities that it does not announce */

@@ -30,6 +30,7 @@ ht_err hti_directory_new(ht_node *node, struct hti_directory **ret_directory)
         return HT_ENOMEM;
     }
     dir->node = node;
+    TAILQ_INIT(&dir->own_members);
     dir->use.memberships_max = HTI_MEMBERSHIPS_MAX;
     *ret_directory = dir;
     return HT_OK;
@@ -176,6 +177,7 @@ void hti_dir_advertise(struct hti_directory *dir, struct hti_dir_actor *actor)
         return;
     }
     actor->advertised = true;
+    LIST_INSERT_HEAD(&dir->advertised, actor, of_peer);
     if (remote != NULL) {
         remote->advertise(dir->node->remote_arg, actor->ref.pid,
                           hti_dir_actor_name(actor));
@@ -230,6 +232,7 @@ static void name_free(struct hti_directory *dir, struct hti_dir_name *name)
     tell_name(dir, name, 0);
     dir->told_names -= name->told;
     TAILQ_REMOVE(&name->actor->names, name, of_actor);
+    hti_dir_snapshots_skip_name(dir, name);
     HASH_DEL(dir->names, name);
     free(name);
 }
@@ -246,7 +249,8 @@ static struct hti_dir_name *name_add(struct hti_directory *dir,
         return NULL;
     }
     name->actor = actor;
-    name->len = len;
+    name->serial = dir->next_serial++;
+    name->len = (uint32_t)len;
     name->private = private;
     memcpy(name->text, text, len);
     HASH_ADD_KEYPTR(hh, dir->names, name->text, len, name);
@@ -605,7 +609,7 @@ void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
                              !LIST_EMPTY(&actor->members));
             tell_ended_in(dir->node, actor);
         }
-        actor->advertised = false;
+        hti_dir_unadvertise(dir, actor);
         hti_dir_unwatch_all(dir, actor);
         hti_dir_leave_all(dir, actor);
         names_free(dir, actor);
@@ -649,7 +653,7 @@ void hti_directory_free(struct hti_directory *dir)
     }
     HASH_ITER(hh, dir->actors, actor, next)
     {
-        actor->advertised = false;
+        hti_dir_unadvertise(dir, actor);
         hti_dir_leave_all(dir, actor);
         names_free(dir, actor);
         hti_dir_actor_tidy(dir, actor);

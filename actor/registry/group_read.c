@@ -7,9 +7,6 @@
 #include "actor/registry/groups.h"
 #include "actor/state/state.h"
 
-/* Members in one call of hti_snapshot_ops.group(). */
-#define SNAPSHOT_BATCH 256
-
 static size_t members_copy(ht_node *node,
                            const char *scope,
                            const char *group,
@@ -78,86 +75,5 @@ void ht_group_each(ht_node *node,
     for (group = dir->groups; group != NULL; group = group->hh.next) {
         fn(group->key, group->group, group->refs, group->count, arg);
     }
-    pthread_mutex_unlock(&dir->lock);
-}
-
-/* ---- for a new peer ----------------------------------------------------- */
-
-static void snapshot_group(const struct hti_dir_group *group,
-                           const struct hti_snapshot_ops *ops,
-                           void *arg)
-{
-    uint64_t pids[SNAPSHOT_BATCH];
-    const char *names[SNAPSHOT_BATCH];
-    size_t count = 0;
-
-    for (size_t i = 0; i < group->ends[HTI_RANK_HERE]; i++) {
-        const struct hti_dir_actor *actor = group->members[i]->actor;
-
-        if (!actor->advertised) {
-            continue;
-        }
-        pids[count] = actor->ref.pid;
-        names[count++] = hti_dir_actor_name(actor);
-        if (count == SNAPSHOT_BATCH) {
-            ops->group(arg, group->key, group->group, pids, names, count);
-            count = 0;
-        }
-    }
-    if (count > 0) {
-        ops->group(arg, group->key, group->group, pids, names, count);
-    }
-}
-
-static void snapshot_actor(const struct hti_dir_actor *actor,
-                           const struct hti_snapshot_ops *ops,
-                           void *arg)
-{
-    uint64_t pid = actor->ref.pid;
-    const struct hti_dir_name *name;
-
-    ops->actor(arg, pid, hti_dir_actor_name(actor));
-    TAILQ_FOREACH (name, &actor->names, of_actor) {
-        if (name->told) {
-            ops->name(arg,
-                      &(struct hti_told_name){name->text, pid, name->system});
-        }
-    }
-}
-
-void hti_rt_snapshot(ht_node *node,
-                     const struct hti_snapshot_ops *ops,
-                     void *arg)
-{
-    struct hti_directory *dir = node->directory;
-    const struct hti_dir_actor *actor;
-    const struct hti_dir_group *group;
-
-    pthread_mutex_lock(&dir->lock);
-    for (actor = dir->actors; actor != NULL; actor = actor->hh.next) {
-        if (actor->advertised) {
-            snapshot_actor(actor, ops, arg);
-        }
-    }
-    for (group = dir->groups; group != NULL; group = group->hh.next) {
-        snapshot_group(group, ops, arg);
-    }
-    ops->done(arg);
-    pthread_mutex_unlock(&dir->lock);
-}
-
-void hti_rt_snapshot_scope(ht_node *node,
-                           const char *scope,
-                           const struct hti_snapshot_ops *ops,
-                           void *arg)
-{
-    struct hti_directory *dir = node->directory;
-
-    pthread_mutex_lock(&dir->lock);
-    for (struct hti_dir_group *group = hti_dir_scope_first(dir, scope);
-         group != NULL; group = hti_dir_scope_next(group)) {
-        snapshot_group(group, ops, arg);
-    }
-    ops->done(arg);
     pthread_mutex_unlock(&dir->lock);
 }

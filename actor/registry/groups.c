@@ -281,6 +281,7 @@ local_enter(struct hti_directory *dir, struct hti_dir_member *m, bool known)
     m->known = known;
     group->known_count += m->known;
     hti_dir_index(&group->keys[m->known], m);
+    hti_dir_own_member_add(dir, m);
     hti_dir_tell_kin_member(dir, m, true);
     hti_dir_reseat(group, NULL, dir->node->name);
 }
@@ -294,6 +295,7 @@ static void local_leave(struct hti_directory *dir,
     dir->known_groups -= m->known && group->known_count == 1;
     group->known_count -= m->known;
     hti_keys_remove(&group->keys[m->known], m->points);
+    hti_dir_own_member_remove(dir, m);
     hti_dir_reseat(group, NULL, dir->node->name);
 }
 
@@ -340,7 +342,9 @@ static ht_err member_add(struct hti_directory *dir,
 
     if (actor->members_count > 0 &&
         (m = member_find(dir, group, actor->ref)) != NULL) {
-        m->joins++;
+        if (actor->peer != NULL) {
+            m->joins++;
+        }
         return HT_OK;
     }
     err = check_limits(dir, group, actor, is_pg);

@@ -39,7 +39,8 @@ struct hti_dir_name {
     UT_hash_handle hh; /* by text */
     struct hti_dir_actor *actor;
     TAILQ_ENTRY(hti_dir_name) of_actor;
-    size_t len;
+    uint64_t serial; /* see hti_directory.next_serial */
+    uint32_t len;
     bool private; /* the id of a supervisor's child: never shown */
     bool told;    /* peers were told */
     bool system;  /* the actor was a system actor at that time */
@@ -53,9 +54,9 @@ struct hti_dir_actor {
     bool ractor_knows;    /* A ractor node has been told of it. */
     bool targets_system;  /* It was a system actor when targets was built. */
     uint64_t last_change; /* the latest change that it was notified of */
-    struct hti_dir_peer *peer; /* NULL: an actor here */
-    LIST_ENTRY(hti_dir_actor) of_peer;
-    TAILQ_HEAD(, hti_dir_name) names; /* the first public one is shown */
+    struct hti_dir_peer *peer;         /* NULL: an actor here */
+    LIST_ENTRY(hti_dir_actor) of_peer; /* or of hti_directory.advertised */
+    TAILQ_HEAD(, hti_dir_name) names;  /* the first public one is shown */
     LIST_HEAD(, hti_dir_member) members;
     /* One membership that is kept outside the hash table, or NULL. */
     struct hti_dir_member *first;
@@ -143,15 +144,20 @@ struct hti_dir_member {
     UT_hash_handle hh; /* by key */
     struct hti_dir_member_key key;
     struct hti_dir_actor *actor;
-    uint64_t joins;  /* that no leave has undone: hti_announcer.counts_joins */
+    union {
+        /* A remote member counts the joins that no leave has undone; see
+         * hti_announcer.counts_joins. */
+        uint64_t joins;
+        uint64_t serial; /* of a local member; see hti_directory.next_serial */
+    };
     uint32_t index;  /* in refs and members of the group */
     uint32_t points; /* its place in a struct hti_keys */
     enum hti_dir_rank rank;
     bool known; /* an actor here, of which other nodes are told */
     LIST_ENTRY(hti_dir_member) of_actor;
     SLIST_ENTRY(hti_dir_member) of_change;
-    struct hti_dir_share *share; /* NULL: an actor here */
-    TAILQ_ENTRY(hti_dir_member) of_share;
+    struct hti_dir_share *share;          /* NULL: an actor here */
+    TAILQ_ENTRY(hti_dir_member) of_share; /* or of hti_directory.own_members */
 };
 /* The members that one change added or removed. */
 SLIST_HEAD(hti_dir_change, hti_dir_member);
@@ -214,6 +220,13 @@ struct hti_directory {
     struct hti_dir_watch *watches;
     size_t memberships, memberships_peak; /* of all nodes */
     _Atomic size_t known_groups;          /* those whose known_count is not 0 */
+    LIST_HEAD(, hti_dir_actor) advertised; /* The newest is the first. */
+    /* The local members of one group follow each other in this list. */
+    TAILQ_HEAD(, hti_dir_member) own_members;
+    LIST_HEAD(, hti_snapshot) snapshots; /* that are being read */
+    /* Local names and members are numbered, so that a snapshot can leave out
+     * those that were added after its start. */
+    uint64_t next_serial;
     size_t told_names;
     struct hti_dir_use use;    /* of the actors here */
     uint64_t changes;          /* so far */
@@ -326,6 +339,19 @@ struct hti_dir_share *hti_dir_share_find(struct hti_directory *dir,
  * group and its peer. */
 void hti_dir_share_sweep(struct hti_directory *dir,
                          struct hti_dir_share *share);
+
+/* snapshot.c */
+
+/* Adds a local member to dir->own_members, after it has entered its group. */
+void hti_dir_own_member_add(struct hti_directory *dir,
+                            struct hti_dir_member *m);
+/* These three move each snapshot past an entry that is about to go. */
+void hti_dir_own_member_remove(struct hti_directory *dir,
+                               const struct hti_dir_member *m);
+void hti_dir_snapshots_skip_name(struct hti_directory *dir,
+                                 const struct hti_dir_name *name);
+void hti_dir_unadvertise(struct hti_directory *dir,
+                         struct hti_dir_actor *actor);
 
 /* group_order.c */
 

@@ -494,6 +494,7 @@ static ht_err attach(struct hti_cluster *c,
         peer->member = peer->member || !link->has_role;
     }
     link->hidden = (hello->flags & HTI_HELLO_HIDDEN) != 0;
+    link->skips_directory = (hello->flags & HTI_HELLO_NO_DIRECTORY) != 0;
     link->in_zone = strcmp(hello->zone, c->zone) == 0;
     set_limits(link, hello);
     if (hello->is_delimited) {

@@ -92,6 +92,11 @@ bool hti_link_conn_is_held(const struct hti_link_conn *conn)
     return conn == conn->link->writer && conn->link->is_held;
 }
 
+bool hti_link_conn_sends_directory(const struct hti_link_conn *conn)
+{
+    return conn == conn->link->writer && conn->link->is_syncing;
+}
+
 static ht_err send_from(struct hti_link_conn *conn, uint64_t offset)
 {
     Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
@@ -443,6 +448,12 @@ void hti_link_conn_count_received(struct hti_link_conn *conn, size_t bytes)
 bool hti_link_conn_is_open(const struct hti_link_conn *conn)
 {
     return conn->link->attached;
+}
+
+bool hti_link_conn_receives_directory(const struct hti_link_conn *conn)
+{
+    return !conn->is_moving && conn->link->erl == NULL &&
+           !conn->link->told_ready;
 }
 
 /* ---- time --------------------------------------------------------------- */

@@ -181,6 +181,10 @@ bool hti_link_sleep(struct hti_link *link)
 {
     drained(link); /* frames may have been set aside */
     link->is_held = room(link) == 0;
+    if (link->is_syncing && !link->is_held) {
+        hti_mirror_sync_more(link);
+        return false;
+    }
     return link->is_held || hti_outbox_sleep(link->outbox);
 }
 
@@ -382,7 +386,18 @@ static void tell_other_end(struct hti_link *link)
     }
 }
 
-/* The sync block is sent here and not in on_open(), because the session's own
+/* The first slice may have nothing that the peer may see.  Then no push wakes
+ * the connection, which asks for the next slice. */
+static void begin_sync(struct hti_link *link)
+{
+    hti_mirror_sync(link);
+    if (link->is_syncing && link->writer != NULL) {
+        hti_link_conn_wake(link->writer);
+    }
+    hti_link_synced(link);
+}
+
+/* The sync block begins here and not in on_open(), because the session's own
  * frames must go first. */
 ht_err hti_link_done(struct hti_link *link, ht_err err)
 {
@@ -399,8 +414,7 @@ ht_err hti_link_done(struct hti_link *link, ht_err err)
     if (err == HT_OK && link->sync_due) {
         link->sync_due = false;
         if (!hti_first_release_test(link)) {
-            hti_mirror_sync(link);
-            hti_link_synced(link);
+            begin_sync(link);
         }
     }
     if (err == HT_OK) {

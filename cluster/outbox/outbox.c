@@ -66,6 +66,7 @@ struct hti_outbox {
     uint64_t kept;     /* bytes popped and not forgotten; state has them too */
     uint64_t in_order; /* bytes to send before the next look at state */
     bool sorts_early, delimits;
+    enum { FLOWING, HOLDING, RELEASING } hold;
     bool (*divert)(void *arg, struct hti_frame *frame);
     bool (*admit)(void *arg, struct hti_frame *call);
     struct hti_queues queues;
@@ -578,6 +579,31 @@ static bool is_next(struct hti_outbox *outbox, const struct hti_frame *frame)
     return true;
 }
 
+void hti_outbox_hold(struct hti_outbox *outbox)
+{
+    outbox->hold = HOLDING;
+}
+
+void hti_outbox_release(struct hti_outbox *outbox)
+{
+    outbox->hold = RELEASING;
+}
+
+/* Sorts all frames, and returns whether the next one may leave.  A push that is
+ * under way hides the frames behind it, so a release waits for its end. */
+static bool passes_hold(struct hti_outbox *outbox)
+{
+    struct hti_frame *frame;
+
+    while ((frame = next_frame(outbox)) != NULL) {
+        hti_queues_push(&outbox->queues, frame);
+    }
+    if (outbox->hold == RELEASING && hti_mpsc_is_empty(&outbox->queue)) {
+        outbox->hold = FLOWING;
+    }
+    return outbox->hold == FLOWING || outbox->queues.control.head != NULL;
+}
+
 static bool next_slice(struct hti_outbox *outbox, struct hti_slice *ret)
 {
     struct hti_frame *frame = next_frame(outbox);
@@ -616,7 +642,8 @@ bool hti_outbox_pop(struct hti_outbox *outbox, struct hti_slice *ret)
 {
     size_t len;
 
-    if (!next_slice(outbox, ret)) {
+    if ((outbox->hold != FLOWING && !passes_hold(outbox)) ||
+        !next_slice(outbox, ret)) {
         return false;
     }
     if (outbox->delimits) { /* such a peer takes no fragments */

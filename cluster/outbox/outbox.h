@@ -112,6 +112,10 @@ uint64_t hti_outbox_cast_limit(const struct hti_outbox *outbox);
 /* Gives replies and urgent frames that many bytes more room, for as long as the
  * outbox lives. */
 void hti_outbox_widen(struct hti_outbox *outbox, uint64_t bytes);
+/* Between these two calls only control frames are popped.  The frames of actors
+ * then follow all control frames that were pushed before the release. */
+void hti_outbox_hold(struct hti_outbox *outbox);
+void hti_outbox_release(struct hti_outbox *outbox);
 /* Takes a diverted frame back, to go before the others of its sender.  The
  * outbox must have been entered, unless divert calls this (see queues.h). */
 void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame);

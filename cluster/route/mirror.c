@@ -4,11 +4,11 @@
  * Hardtack node is told about names and groups.  A ractor node (a node of the
  * Rust crate ractor_cluster) is told about actors and groups.
  *
- * A newly connected node is sent a snapshot, and is added to the list of nodes
- * that are told about changes.  Both steps happen under the directory lock, the
- * actor runtime's lock for names and groups.  Every later change is queued
- * under that lock too.  So no change is missed, sent twice or sent out of
- * order.
+ * A newly connected node is sent a snapshot in slices, and every change from
+ * the snapshot's start on.  Slices and changes are queued under the directory
+ * lock, the actor runtime's lock for names and groups.  So no change is missed
+ * or sent out of order.  The node may be told of the end of an entry that the
+ * snapshot had not reached, and ignores that.
  *
  * The actor ids that a ractor node announces are stored, because its messages
  * may name only announced actors.  That is not necessary for a Hardtack node,
@@ -226,7 +226,7 @@ void hti_mirror_grouped(void *arg,
 
 /* ---- out: the sync block ------------------------------------------------ */
 
-/* The actors for the next Spawn.  The names stay valid until the snapshot ends,
+/* The actors for the next Spawn.  The names stay valid until the slice ends,
  * so they are not copied. */
 struct sync {
     struct hti_link *link;
@@ -236,9 +236,8 @@ struct sync {
     const char *names[HTI_BATCH_MAX];
 };
 
-/* The block is queued at once, and only the limits of the directory bound it.
- * It gets room of its own: if it did not fit into the outbox, the two nodes
- * could never connect. */
+/* The block gets room of its own, because its unacknowledged slices may exceed
+ * a small outbox.  The two nodes could otherwise never connect. */
 static void sync_push(struct sync *s, struct hti_frame *frame)
 {
     hti_outbox_widen(s->link->outbox, frame != NULL ? frame->len : 0);
@@ -259,7 +258,7 @@ static void on_actor(void *arg, uint64_t pid, const char *name)
     struct sync *s = arg;
     size_t bytes = ENTRY_BYTES + strlen(name);
 
-    if (s->leaves || !is_told_actor(s->link, &pid)) {
+    if (!is_told_actor(s->link, &pid)) {
         return;
     }
     if (s->count == HTI_BATCH_MAX || s->bytes + bytes > s->max) {
@@ -275,10 +274,8 @@ static void on_name(void *arg, const struct hti_told_name *name)
 {
     struct sync *s = arg;
 
-    if (!s->leaves) {
-        hti_outbox_widen(s->link->outbox, ENTRY_BYTES + strlen(name->text));
-        tell_name(s->link, name);
-    }
+    hti_outbox_widen(s->link->outbox, ENTRY_BYTES + strlen(name->text));
+    tell_name(s->link, name);
 }
 
 static void on_group(void *arg,
@@ -291,6 +288,9 @@ static void on_group(void *arg,
     struct sync *s = arg;
     size_t known = 0;
 
+    if (!s->leaves && atomic_load(&s->link->has_left_groups)) {
+        return;
+    }
     sync_flush(s);
     for (size_t i = 0; i < count && known < HTI_BATCH_MAX; i++) {
         if (is_told_member(s->link, &(struct member){pids[i], scope, group})) {
@@ -307,29 +307,30 @@ static void on_group(void *arg,
     }
 }
 
-/* The directory lock is still held. */
-static void on_done(void *arg)
+static void on_done(void *sync)
 {
-    struct sync *s = arg;
-    struct hti_cluster *c = s->link->cluster;
+    sync_flush(sync);
+}
 
-    if (s->leaves) {
-        return;
-    }
-    sync_flush(s);
-    hti_link_push(s->link, hti_frame_ready());
+static void subscribe(void *arg)
+{
+    struct hti_link *link = arg;
+    struct hti_cluster *c = link->cluster;
+
     pthread_mutex_lock(&c->mirror_lock);
-    s->link->mirrored = true;
-    TAILQ_INSERT_TAIL(&c->mirrored, s->link, mirror_entry);
+    link->mirrored = true;
+    TAILQ_INSERT_TAIL(&c->mirrored, link, mirror_entry);
     pthread_mutex_unlock(&c->mirror_lock);
 }
 
-static const struct hti_snapshot_ops snapshot_ops = {
-    .actor = on_actor,
-    .name = on_name,
-    .group = on_group,
-    .done = on_done,
-};
+static const struct hti_snapshot_ops hardtack_ops = {
+    .started = subscribe, .name = on_name, .group = on_group, .done = on_done};
+static const struct hti_snapshot_ops ractor_ops = {.started = subscribe,
+                                                   .actor = on_actor,
+                                                   .group = on_group,
+                                                   .done = on_done};
+static const struct hti_snapshot_ops leave_ops = {.group = on_group,
+                                                  .done = on_done};
 
 static struct sync *sync_new(struct hti_link *link, bool leaves)
 {
@@ -347,21 +348,36 @@ static struct sync *sync_new(struct hti_link *link, bool leaves)
     return s;
 }
 
+/* A link that closes gives up the block, so that its last messages leave. */
+void hti_mirror_sync_more(struct hti_link *link)
+{
+    struct sync *s =
+        atomic_load(&link->is_closing) ? NULL : sync_new(link, false);
+
+    link->is_syncing = s != NULL && hti_rt_snapshot_slice(link->cluster->node,
+                                                          &link->snapshot, s);
+    if (!link->is_syncing) {
+        if (s != NULL) {
+            hti_link_push(link, hti_frame_ready());
+        }
+        hti_outbox_release(link->outbox);
+    }
+    hti_free(s);
+}
+
 void hti_mirror_sync(struct hti_link *link)
 {
     struct hti_cluster *c = link->cluster;
-    struct sync *s;
 
     hti_topology_ask(link);
-    if (is_mute(c)) {
+    if (is_mute(c) || link->skips_directory) {
         hti_link_push(link, hti_frame_ready());
         return;
     }
-    s = sync_new(link, false);
-    if (s != NULL) {
-        hti_rt_snapshot(c->node, &snapshot_ops, s);
-        hti_free(s);
-    }
+    hti_outbox_hold(link->outbox);
+    hti_rt_snapshot_start(c->node, &link->snapshot,
+                          link->hardtack ? &hardtack_ops : &ractor_ops, link);
+    hti_mirror_sync_more(link);
 }
 
 /* The next link, by its order, whose peer does not understand Leave. */
@@ -384,6 +400,21 @@ static struct hti_link *next_untold(struct hti_cluster *c, uint64_t after)
     return next;
 }
 
+static void leave_groups(struct hti_link *link)
+{
+    ht_node *node = link->cluster->node;
+    struct sync *s = sync_new(link, true);
+    struct hti_snapshot snapshot;
+
+    atomic_store(&link->has_left_groups, true);
+    if (s != NULL) {
+        hti_rt_snapshot_start(node, &snapshot, &leave_ops, s);
+        while (hti_rt_snapshot_slice(node, &snapshot, s)) {
+        }
+        hti_free(s);
+    }
+}
+
 /* The actors stay in their groups here, where others may still need them. */
 void hti_mirror_leave_groups(struct hti_cluster *c)
 {
@@ -394,13 +425,8 @@ void hti_mirror_leave_groups(struct hti_cluster *c)
         hti_erl_pg_leave(c);
     }
     while ((link = next_untold(c, order)) != NULL) {
-        struct sync *s = sync_new(link, true);
-
         order = link->order;
-        if (s != NULL) {
-            hti_rt_snapshot(c->node, &snapshot_ops, s);
-            hti_free(s);
-        }
+        leave_groups(link);
         hti_link_unref(link);
     }
 }
@@ -409,6 +435,7 @@ void hti_mirror_remove(struct hti_link *link)
 {
     struct hti_cluster *c = link->cluster;
 
+    hti_rt_snapshot_stop(c->node, &link->snapshot);
     pthread_mutex_lock(&c->mirror_lock);
     if (link->mirrored) {
         TAILQ_REMOVE(link->erl != NULL ? &c->erl->links : &c->mirrored, link,

@@ -32,8 +32,8 @@ void hti_router_drained(struct hti_link *link);
 /* Reports the link as ready, once, if both nodes have sent all their names and
  * groups. */
 void hti_link_check_ready(struct hti_link *link);
-/* Notes that this node has sent all its names and groups, so that the link
- * becomes ready once the peer has done so too. */
+/* Notes that this node's names and groups will arrive before any later message,
+ * so that the link becomes ready once those of the peer have come. */
 void hti_link_synced(struct hti_link *link);
 
 /* ---- unref.c ------------------------------------------------------------ */
@@ -100,11 +100,14 @@ void hti_inbound_message(void *arg,
 /* ---- mirror.c ----------------------------------------------------------- */
 
 struct hti_announcer hti_link_announcer(const struct hti_link *link);
-/* Sends the peer the sync block, which is a snapshot of this node's names and
- * groups, and subscribes the link to later changes.  The caller holds
- * link->lock. */
+/* Begins to send the peer the sync block, which is a snapshot of this node's
+ * names and groups, and subscribes the link to later changes.  The messages of
+ * actors wait behind the block.  The caller holds link->lock. */
 void hti_mirror_sync(struct hti_link *link);
-/* Stops sending changes on the link. */
+/* Queues the next slice of the block.  The loop calls it while link->is_syncing
+ * is set, whenever it has written the slice before. */
+void hti_mirror_sync_more(struct hti_link *link);
+/* Stops sending the block and changes on the link. */
 void hti_mirror_remove(struct hti_link *link);
 void hti_mirror_inbound(struct hti_link *link,
                         const Hardtack__Wire__ControlMessage *m);

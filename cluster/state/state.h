@@ -258,10 +258,11 @@ struct hti_link {
     struct hti_rights rights;
     char proved[HTI_NAME_BUF]; /* rights.who.name */
     bool hardtack, hidden, in_zone;
-    bool has_role; /* the peer proved a role's cookie only */
-    bool is_guest; /* see struct hti_hello */
-    bool outlives; /* it can continue on a new connection */
-    uint32_t via;  /* hti_view.via */
+    bool has_role;        /* the peer proved a role's cookie only */
+    bool is_guest;        /* see struct hti_hello */
+    bool skips_directory; /* HTI_HELLO_NO_DIRECTORY */
+    bool outlives;        /* it can continue on a new connection */
+    uint32_t via;         /* hti_view.via */
     uint64_t generation;
 
     pthread_mutex_t lock;
@@ -273,7 +274,7 @@ struct hti_link {
     uint64_t cancelled_again; /* a tag; see on_item() in route/inbound.c */
     bool attached;            /* authenticated, elected, in the tables */
     _Atomic bool detached;    /* it was attached, and no longer is */
-    bool sync_due;            /* attached, but the sync block is not sent yet */
+    bool sync_due;            /* attached, but the sync block has not begun */
     bool told_ready;          /* the event was emitted */
     bool warned_of_groups;    /* HT-NODE-GROUPS was logged */
     bool has_ended;           /* link_end() was called */
@@ -342,6 +343,10 @@ struct hti_link {
     TAILQ_ENTRY(hti_link) mirror_entry;
     bool mirrored;
 
+    struct hti_snapshot snapshot; /* of which the sync block is made */
+    /* The peer is told that all our actors have left their groups. */
+    _Atomic bool has_left_groups;
+
     /* Only in the loop. */
     struct hti_stream out;
     struct hti_window window;
@@ -358,6 +363,7 @@ struct hti_link {
         uint64_t sent, peer_has;
         uint64_t received, acknowledged;
     } listed;
+    bool is_syncing;    /* slices of the sync block are still to be queued */
     bool is_held;       /* more waits until the peer acknowledges something */
     bool is_echo;       /* the accepting end of a connection to ourselves */
     bool is_backlogged; /* a ractor node is not read until it has taken more */

@@ -458,7 +458,9 @@ loop_round(struct hti_loop *loop, unsigned budget, uint64_t *ret_deadline_ns)
         loop->outer_fd >= 0 || now_ns - turn.began_ns > LONG_TURN_NS;
     loop->now_ms = now_ns / 1000000u;
     run_tasks(loop);
+    loop->has_spare_slices = loop->was_long; /* for the writes */
     run_works(loop);
+    loop->has_spare_slices = loop->was_long; /* for the reads */
     next_ms = loop->on_round(loop->server, loop);
 
     if (hti_timers_next(&loop->timers) < next_ms) {

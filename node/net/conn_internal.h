@@ -145,4 +145,15 @@ static inline size_t hti_conn_share(const struct hti_conn *conn, size_t most)
     return conn->loop->was_long ? most : HTI_LOOP_BATCH_BYTES / 2;
 }
 
+/* Returns how many slices of names and groups a new link sends or receives in
+ * this round.  Between long turns, one slice would starve the link.  Only the
+ * first link then gets more, or many new links would make the round long. */
+static inline unsigned hti_conn_take_slices(struct hti_conn *conn)
+{
+    bool has_spare = conn->loop->has_spare_slices;
+
+    conn->loop->has_spare_slices = false;
+    return has_spare ? 16 : 1;
+}
+
 #endif /* HTI_NODE_NET_CONN_INTERNAL_H */

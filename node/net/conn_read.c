@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -18,6 +19,8 @@
 /* A dense stream has so many reads of at most that size in a millisecond. */
 #define TRICKLE_BYTES 4096
 #define TRICKLE_READS 32
+/* This much of a new peer's names and groups is applied at once. */
+#define SLICE_BYTES ((size_t)4 * 1024)
 
 /* Returns whether to continue reading. */
 static bool still_on(struct hti_conn *conn)
@@ -78,12 +81,12 @@ static void expect_more(struct hti_conn *conn, ssize_t got)
     }
 }
 
-static void read_plain(struct hti_conn *conn)
+static void read_plain(struct hti_conn *conn, size_t limit)
 {
     struct hti_loop *loop = conn->loop;
     size_t total = 0;
 
-    while (total < hti_conn_share(conn, HTI_CONN_READ_MAX)) {
+    while (total < MIN(limit, hti_conn_share(conn, HTI_CONN_READ_MAX))) {
         uint8_t *into = NULL;
         size_t target = hti_link_conn_target(conn->link_conn, &into);
         struct iovec iov[2] = {{into, target}, {loop->read_buf, BEHIND_BYTES}};
@@ -94,7 +97,7 @@ static void read_plain(struct hti_conn *conn)
         /* A further read from a ring costs little, and lets the rest of a large
          * frame go directly to its place. */
         if (target == 0 && !hti_conn_reads_ring(conn)) {
-            iov[1].iov_len = HTI_LOOP_READ_BYTES;
+            iov[1].iov_len = MIN(limit, (size_t)HTI_LOOP_READ_BYTES);
         }
         n = target > 0 ? receive(conn, iov, 2) : receive(conn, &iov[1], 1);
         if (n <= 0) {
@@ -189,16 +192,17 @@ static bool hear(struct hti_conn *conn)
 }
 
 /* The first quarter of the buffer is for ciphertext, the rest for plaintext. */
-static void read_tls(struct hti_conn *conn)
+static void read_tls(struct hti_conn *conn, size_t limit)
 {
     struct hti_loop *loop = conn->loop;
 
     if (hti_tls_is_fed(conn->tls) && (!decrypt(conn) || !answer(conn))) {
         return;
     }
-    for (size_t total = 0; total < hti_conn_share(conn, HTI_CONN_READ_MAX);) {
-        ssize_t n = receive(
-            conn, &(struct iovec){loop->read_buf, HTI_LOOP_BATCH_BYTES}, 1);
+    for (size_t total = 0;
+         total < MIN(limit, hti_conn_share(conn, HTI_CONN_READ_MAX));) {
+        size_t most = MIN(limit, (size_t)HTI_LOOP_BATCH_BYTES);
+        ssize_t n = receive(conn, &(struct iovec){loop->read_buf, most}, 1);
 
         if (n <= 0) {
             stream_ended(conn, n);
@@ -211,7 +215,7 @@ static void read_tls(struct hti_conn *conn)
         if (!decrypt(conn) || !answer(conn) || !hear(conn)) {
             break;
         }
-        if ((size_t)n < HTI_LOOP_BATCH_BYTES) {
+        if ((size_t)n < most) {
             break;
         }
     }
@@ -221,10 +225,14 @@ static void read_tls(struct hti_conn *conn)
 
 void hti_conn_read(struct hti_conn *conn)
 {
+    size_t limit = hti_link_conn_receives_directory(conn->link_conn)
+                       ? hti_conn_take_slices(conn) * SLICE_BYTES
+                       : SIZE_MAX;
+
     if (conn->tls != NULL) {
-        read_tls(conn);
+        read_tls(conn, limit);
     } else {
-        read_plain(conn);
+        read_plain(conn, limit);
     }
     hti_clock_stop_recent(false);
 }

@@ -241,12 +241,19 @@ static enum hti_flush flush_tls(struct hti_conn *conn)
 
 enum hti_flush hti_conn_flush(struct hti_conn *conn)
 {
+    unsigned slices = hti_link_conn_sends_directory(conn->link_conn)
+                          ? hti_conn_take_slices(conn)
+                          : 0;
+
     for (;;) {
         enum hti_flush flushed =
             conn->tls != NULL ? flush_tls(conn) : flush_plain(conn);
 
         if (flushed != HTI_FLUSH_DONE || !conn->awake) {
             return flushed;
+        }
+        if (hti_link_conn_sends_directory(conn->link_conn) && slices-- == 0) {
+            return HTI_FLUSH_MORE;
         }
         if (hti_link_conn_sleep(conn->link_conn)) {
             /* What the peer's acknowledgement holds up still counts. */

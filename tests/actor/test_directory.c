@@ -206,8 +206,9 @@ static void snap_done(void *arg)
 
 TEST(test_a_snapshot_holds_what_is_advertised)
 {
-    static const struct hti_snapshot_ops ops = {snap_actor, snap_name,
+    static const struct hti_snapshot_ops ops = {NULL, snap_actor, snap_name,
                                                 snap_group, snap_done};
+    struct hti_snapshot snapshot;
     const ht_actor_spec local = {.behavior = &plain, .local_only = true};
     ht_ref a = spawn(), b = spawn(), c = spawn_spec(&local);
     ht_ref remote = {PEER, 500};
@@ -218,10 +219,11 @@ TEST(test_a_snapshot_holds_what_is_advertised)
     CHECK_OK(ht_group_join(node, NULL, "g", c));
     CHECK_OK(ht_group_join(node, NULL, "only-local", c));
     CHECK_OK(by_peers(true, "s", "g", &remote, 1, false));
-    hti_rt_snapshot(node, &ops, NULL);
-    check_log(heard, "actor 1 'a'\n"
+    hti_rt_snapshot_start(node, &snapshot, &ops, NULL);
+    CHECK(!hti_rt_snapshot_slice(node, &snapshot, NULL));
+    check_log(heard, "actor 2 ''\n"
+                     "actor 1 'a'\n"
                      "name 1 'a'\n"
-                     "actor 2 ''\n"
                      "group __default_scope__/g 2 ''\n"
                      "done\n");
     CHECK_OK(ht_group_join(node, "s", "h", b));
@@ -229,6 +231,32 @@ TEST(test_a_snapshot_holds_what_is_advertised)
     hti_rt_snapshot_scope(node, "s", &ops, NULL);
     hti_rt_snapshot_scope(node, "r", &ops, NULL);
     check_log(heard, "group s/h 2 ''\ndone\ndone\n");
+}
+
+TEST(test_a_snapshot_leaves_out_what_has_changed_since_its_start)
+{
+    static const struct hti_snapshot_ops ops = {NULL, snap_actor, snap_name,
+                                                snap_group, snap_done};
+    ht_ref a = spawn(), b = spawn(), c = spawn(), d = spawn();
+    struct hti_snapshot snapshot;
+
+    /* The actor b is the first of the actors, the names and the members. */
+    CHECK_OK(ht_register(node, "early", a));
+    CHECK_OK(ht_unregister(node, "early"));
+    CHECK_OK(ht_register(node, "b", b));
+    CHECK_OK(ht_register(node, "a", a));
+    CHECK_OK(ht_group_join(node, NULL, "g", b));
+    CHECK_OK(ht_group_join(node, NULL, "g", a));
+    hti_rt_snapshot_start(node, &snapshot, &ops, NULL);
+    end(b);
+    CHECK_OK(ht_group_join(node, NULL, "g", a));
+    CHECK_OK(ht_group_join(node, NULL, "g", c));
+    CHECK_OK(ht_register(node, "d", d));
+    CHECK(!hti_rt_snapshot_slice(node, &snapshot, NULL));
+    check_log(heard, "actor 1 'a'\n"
+                     "name 1 'a'\n"
+                     "group __default_scope__/g 1 'a'\n"
+                     "done\n");
 }
 
 /* ---- names on other nodes ----------------------------------------------- */
