@@ -14,6 +14,7 @@
 #include "cli/shell/cli.h"
 #include "node/os/admin_socket.h"
 #include "node/program/program.h"
+#include "node/server/server.h"
 #include "proto/admin/admin.pb-c.h"
 
 #define ADMIN_NAME          "hardtack.admin"
@@ -211,6 +212,8 @@ static int start_node(struct client *client, bool is_unix)
         return cli_fail("%s", message_text[0] != '\0' ? message_text
                                                       : ht_strerror(err));
     }
+    /* A command lets the node look up its targets. */
+    hti_cluster_skip_directory(hti_server_of(client->node)->cluster);
     return EXIT_OK;
 }
 
