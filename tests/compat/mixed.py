@@ -4,7 +4,7 @@ import json
 from collections.abc import Sequence
 from functools import partial
 
-from compiler import ledger, system_plugin
+from compiler import ledger, old_plugin, system_plugin
 from contents import ENTITY_IDS, add_member, dump, expect_same_keys, fill
 from harness import until
 from harness.process import run
@@ -104,6 +104,39 @@ def check_rolling(trial: Trial) -> None:
     trial.expect(not any(failed for _, failed in upgraded), "calls fail during an upgrade", str(upgraded))
     back = replace(trial.old)
     trial.expect(back == upgraded, "calls are lost on the way back", f"{back}, before {upgraded}")
+
+
+def _have_equal_lists(nodes: Sequence[Node]) -> bool:
+    """Stops the changes of rooms_plugin, which has 6000 users on each node."""
+    tallies = {node.must("call", "rooms", "Rest", "--text", "") for node in nodes}
+    return len(tallies) == 1 and tallies.pop().split()[:2] == [str(6000 * len(nodes))] * 2
+
+
+def check_lists(trial: Trial) -> None:
+    """Users come and go during a split and a rolling restart, and all nodes end with the same names and groups."""
+    a, b, c = nodes = [Node(trial, name) for name in "abc"]
+    plugin = old_plugin(trial, "rooms").path
+
+    def compare(step: str, *sides: Sequence[Node]) -> None:
+        for side in sides:
+            until(f"the lists are equal {step}", partial(_have_equal_lists, side), pause=0.1)
+        for node in nodes:
+            node.must("call", "rooms", "Churn", "--text", "")
+
+    for node, tree in (a, trial.old), (b, trial.new), (c, trial.new):
+        node.start(tree, nodes, plugins=[Plugin(plugin, node.name)])
+    compare("at the start", nodes)
+    for node in a, b:
+        c.must("disconnect", node.full)
+    compare("on each side of a split", [a, b], [c])
+    for node in a, b:
+        c.must("connect", node.address)
+    compare("after the split", nodes)
+    for node, tree in (b, trial.old), (a, trial.new), (b, trial.new):
+        node.stop()
+        node.start(tree, nodes, plugins=[Plugin(plugin, node.name)])
+        compare(f"after the restart of {node.name}", nodes)
+    trial.expect(not any("HT-NODE-LIMIT" in node.said() for node in nodes), "a node has left announcements out")
 
 
 def check_names(trial: Trial) -> None:
