@@ -76,6 +76,7 @@ bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(Q)bench/run --build $(BUILD)
 	$(Q)$(BUILD)/bench/attach 20
 	$(Q)bench/run-crowd --build $(BUILD)
+	$(Q)bench/run-groups --build $(BUILD)
 	$(Q)bench/run-distance --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD) --cookie
 	$(Q)bench/run-entities --build $(BUILD)
