@@ -73,6 +73,7 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     atomic_store_explicit(&s->now_ns, hti_now(s->node), memory_order_relaxed);
     hti_sched_take_back(s);
     now_ns = fire_deadlines(s);
+    hti_steal_pass_wake_on(s);
     s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
     if (budget > 0) {
         budget += s->extra_budget;

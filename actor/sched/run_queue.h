@@ -22,9 +22,12 @@
 #include "actor/sched/handoff.h"
 
 void hti_wake(ht_node *node, unsigned sched);
-/* Wakes up to count idle schedulers.  Each is not chosen again until it has
- * become idle anew. */
-void hti_wake_helpers(ht_node *node, unsigned count);
+/* Wakes an idle scheduler, unless one is on its way already.  That one wakes
+ * the next if it finds work (steal.c). */
+void hti_wake_helper(ht_node *node);
+/* Works like hti_wake_helper(), but between two rounds a scheduler's thread
+ * waits until the next round shows whether the actors are slow. */
+void hti_call_for_help(ht_node *node);
 /* The slow path of hti_schedule(), for other threads and for actors that stay
  * at home. */
 void hti_schedule_anywhere(ht_actor *actor);
@@ -156,12 +159,12 @@ hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake, bool stays)
         } else if (HTI_SELDOM(atomic_load_explicit(&s->in_slow_turn,
                                                    memory_order_relaxed)) &&
                    !stays) {
-            hti_wake_helpers(s->node, 1);
+            hti_call_for_help(s->node);
         }
     } else if (!stays && !(awake && hti_thread.help_withheld) &&
                atomic_load(&s->node->idle_scheds) != 0 &&
                n >= 2 + atomic_load(&s->bound)) {
-        hti_wake_helpers(s->node, 1);
+        hti_call_for_help(s->node);
     }
 }
 

@@ -187,23 +187,30 @@ void hti_queue_unpark(struct hti_sched *s)
     hti_wake(s->node, s->index);
 }
 
-HTI_RARE void hti_wake_helpers(ht_node *node, unsigned count)
+void hti_wake_helper(ht_node *node)
 {
-    uint64_t idle = atomic_load(&node->idle_scheds);
+    /* It looks again after a failure, because another thread may have relied on
+     * the flag meanwhile. */
+    while (atomic_load(&node->idle_scheds) != 0 &&
+           !atomic_load(&node->helper_comes) &&
+           !atomic_exchange(&node->helper_comes, true)) {
+        uint64_t idle = atomic_load(&node->idle_scheds);
 
+        if (idle != 0 && atomic_compare_exchange_strong(
+                             &node->idle_scheds, &idle, idle & (idle - 1))) {
+            hti_wake(node, (unsigned)__builtin_ctzll(idle));
+            return;
+        }
+        atomic_store(&node->helper_comes, false);
+    }
+}
+
+HTI_RARE void hti_call_for_help(ht_node *node)
+{
     if (hti_thread.node == node && !hti_thread.in_turn) {
         hti_thread.help_withheld = true;
-        return;
-    }
-    while (idle != 0 && count > 0) {
-        uint64_t bit = idle & (~idle + 1);
-
-        if (atomic_compare_exchange_weak(&node->idle_scheds, &idle,
-                                         idle & ~bit)) {
-            hti_wake(node, (unsigned)__builtin_ctzll(bit));
-            idle &= ~bit;
-            count--;
-        }
+    } else {
+        hti_wake_helper(node);
     }
 }
 

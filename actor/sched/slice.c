@@ -21,16 +21,16 @@ static void say_slow(struct hti_sched *s, bool is_slow)
     atomic_store_explicit(&s->in_slow_turn, is_slow, memory_order_relaxed);
 }
 
-/* Wakes a helper for each actor that may be stolen, apart from those that this
+/* Wakes a helper if an actor may be stolen, apart from those that this
  * thread keeps.  It reads the counters without their lock. */
-static void call_helpers(struct hti_sched *s, unsigned kept)
+static void call_helper(struct hti_sched *s, unsigned kept)
 {
     unsigned queued = atomic_load(&s->queued);
     unsigned unmovable = atomic_load(&s->unmovable);
 
     kept = unmovable > kept ? unmovable : kept;
     if (queued > kept) {
-        hti_wake_helpers(s->node, queued - kept);
+        hti_call_for_help(s->node);
     }
 }
 
@@ -66,7 +66,7 @@ HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
      * its receiver is better off on the same core (affinity.c). */
     if (a->affinity < HTI_AFFINITY_BOUND) {
         say_slow(s, true);
-        call_helpers(s, 0);
+        call_helper(s, 0);
     }
 }
 
@@ -102,7 +102,7 @@ static void help_unless_quick(struct hti_round *r)
     r->items += r->stride;
     if (r->timed_ns - r->began_ns > QUICK_NS + r->items * QUICK_ITEM_NS) {
         r->owes_help = false;
-        call_helpers(hti_thread.sched, 1);
+        call_helper(hti_thread.sched, 1);
     }
 }
 

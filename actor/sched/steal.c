@@ -10,6 +10,9 @@
  * less the cost of that steal.  When its account is overdrawn, it rests for the
  * length of a round: it steals nothing, and nobody wakes it to help.
  *
+ * Only one helper is woken at a time, because quick actors are often done
+ * before it is awake.  It wakes the next one unless it has looked in vain.
+ *
  * A scheduler that is never idle compares its queue with one other in each
  * round, and takes half of the difference if the actors there wait long. */
 #include "actor/sched/steal.h"
@@ -89,12 +92,31 @@ static uint64_t bit_of(const struct hti_sched *s)
 
 void hti_steal_end_idle(struct hti_sched *s)
 {
-    if (s->thief.is_idle) {
-        /* Whoever wakes a helper clears its bit. */
-        s->thief.is_idle = false;
-        s->thief.was_woken =
-            (atomic_fetch_and(&s->node->idle_scheds, ~bit_of(s)) & bit_of(s)) ==
-            0;
+    /* Whoever wakes a helper clears its bit. */
+    if (s->thief.is_idle &&
+        (atomic_fetch_and(&s->node->idle_scheds, ~bit_of(s)) & bit_of(s)) ==
+            0) {
+        s->thief.was_woken = true;
+        atomic_store(&s->node->helper_comes, false);
+    }
+    s->thief.is_idle = false;
+}
+
+/* The scheduler will not look for work now.  If it was woken to help, it wakes
+ * the next helper, because nobody else has done so while it was on its way. */
+static void stop_looking(struct hti_sched *s)
+{
+    hti_steal_end_idle(s);
+    if (s->thief.was_woken) {
+        s->thief.was_woken = false;
+        hti_wake_helper(s->node);
+    }
+}
+
+void hti_steal_pass_wake_on(struct hti_sched *s)
+{
+    if (s->thief.was_woken && atomic_load(&s->queued) != 0) {
+        stop_looking(s);
     }
 }
 
@@ -116,7 +138,7 @@ static bool is_overdrawn(struct hti_sched *s, int64_t gain_ns)
         UINT64_MAX >> (64 - node->scheds_count)) {
         return false;
     }
-    hti_steal_end_idle(s);
+    stop_looking(s);
     t->rests_until_ns = hti_now(node) + HTI_ROUND_NS;
     return true;
 }
@@ -150,9 +172,8 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
 {
     struct hti_sched *thief = &node->scheds[sched];
     struct hti_thief *t = &thief->thief;
-    bool was_woken = t->was_woken;
 
-    t->was_woken = false;
+    hti_steal_end_idle(thief);
     if (node->scheds_count == 1 || must_rest(thief)) {
         return false;
     }
@@ -167,15 +188,16 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
         if (count != 0 && (count = take(thief, s, count)) != 0) {
             uint64_t now_ns = hti_now(node);
 
-            hti_steal_end_idle(thief);
             note_steal(thief, count, now_ns);
             note_steal(s, count, now_ns);
             /* If they turn out to be slow, further schedulers are woken. */
             hti_thread.help_withheld = count > 1;
+            stop_looking(thief);
             return true;
         }
     }
-    if (was_woken) {
+    if (t->was_woken) {
+        t->was_woken = false;
         (void)is_overdrawn(thief, -WAKE_NS);
     }
     return false;

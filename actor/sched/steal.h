@@ -8,6 +8,9 @@
 
 /* Notes that a scheduler is no longer idle.  Call it when a round begins. */
 void hti_steal_end_idle(struct hti_sched *sched);
+/* Call it before a round runs actors.  If the scheduler was woken to help, but
+ * has work of its own by now, it wakes another. */
+void hti_steal_pass_wake_on(struct hti_sched *sched);
 /* Call it when a round has left actors waiting.  At intervals, it takes actors
  * from another scheduler whose queue is longer. */
 void hti_steal_to_even_out(struct hti_sched *sched);

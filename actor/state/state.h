@@ -521,6 +521,8 @@ struct ht_node {
     _Atomic uintptr_t owner;
     /* Has a bit for each scheduler that is about to sleep. */
     _Atomic uint64_t idle_scheds;
+    /* A scheduler was woken to help, and has not noticed that yet. */
+    _Atomic bool helper_comes;
     /* Every message reads some of the next fields.  This keeps them out of the
      * cache line that changes whenever a scheduler becomes idle. */
     char gap[128];

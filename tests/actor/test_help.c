@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When an idle scheduler is woken for actors that a connection has made
  * runnable.  The test's thread plays the loop of scheduler 0. */
+#include "actor/sched/slice.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -28,6 +29,9 @@ static unsigned burst(uint64_t each_ns)
 {
     callback_ns = each_ns;
     handled = handled_before_wake = 0;
+    CHECK(!hti_sched_steal(host.node, 1));
+    /* It rests if the last burst has woken it in vain. */
+    host.now_ns += HTI_ROUND_NS;
     CHECK(!hti_sched_steal(host.node, 1));
     host.wakes = 0;
     for (unsigned i = 0; i < ACTORS; i++) {
