@@ -6,7 +6,8 @@
  *                          - an idle client's resident bytes, and the kernel's,
  *                            which is half of what its slabs have grown by;
  *                          - frames a second and processor time for a frame, in
- *                            broadcasts one at a time and many at once;
+ *                            broadcasts one at a time and many at once, and
+ *                            frames a second if a client casts 16 at once;
  *                          - the seconds until all dropped clients have
  *                            resumed, and the lost and doubled messages.
  *   gateway raw CLIENTS    measures the ceiling: a loop that sends the same
@@ -36,6 +37,7 @@
 #define COOKIE  "5f1d0c7f3b0f4e0ca1f0b6d2f4f6b0c8a9e3d7c1"
 #define ROUNDS  40 /* broadcasts one after the other */
 #define BURST   64 /* broadcasts at once */
+#define CASTS   16 /* that a client sends to all at once */
 #define MISSED  20 /* broadcasts while everybody is away */
 #define NUMBERS 12 /* digits of a message: its number */
 
@@ -86,6 +88,7 @@ enum command {
     CONNECT, /* and say hello and subscribe */
     OPEN,    /* only connect */
     RECEIVE, /* until everybody has `count` more messages */
+    CAST,    /* `count` times from one client to all, and receive as RECEIVE */
     DROP,    /* all connections, without a word */
     RESUME,  /* and receive as RECEIVE */
     SWALLOW, /* `count` bytes on every connection, whatever they are */
@@ -399,6 +402,17 @@ static void drop_all(void)
     }
 }
 
+/* The cork makes the casts arrive together. */
+static void cast_to_all(struct client *c, uint64_t count)
+{
+    setsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &(int){1}, sizeof(int));
+    while (count-- > 0) {
+        say(c, "{\"type\":\"cast\",\"to\":\"group:bench\",\"all\":true,"
+               "\"payload\":\"Ahoy\"}");
+    }
+    setsockopt(c->fd, IPPROTO_TCP, TCP_CORK, &(int){0}, sizeof(int));
+}
+
 static void swallow(uint64_t bytes)
 {
     uint64_t want = bytes * clients_count, got = 0;
@@ -424,7 +438,11 @@ static void obey(const struct order *order)
     case OPEN:
         connect_all(order);
         break;
+    case CAST:
     case RECEIVE:
+        if (order->command == CAST) {
+            cast_to_all(&clients[0], order->count);
+        }
         for (size_t i = 0; i < clients_count; i++) {
             clients[i].want += order->count;
             done += clients[i].received >= clients[i].want;
@@ -569,9 +587,21 @@ static void broadcasts(ht_node *node,
     *ret_cpu = (cpu_ns() - cpu) / frames;
 }
 
+/* Returns the frames a second when a client broadcasts. */
+static double client_bursts(size_t count, unsigned times)
+{
+    uint64_t start = now_ns();
+
+    for (unsigned i = 0; i < times; i++) {
+        give(CAST, 0, CASTS);
+        (void)await();
+    }
+    return (double)count * times * CASTS / ((double)(now_ns() - start) / 1e9);
+}
+
 static int run_load(size_t count)
 {
-    static const char *const public[] = {"subscribe group:bench"};
+    static const char *const public[] = {"group:bench"};
     pid_t pid = fork_clients(count);
     ht_config config = {.name = "bench",
                         .hostname = "localhost",
@@ -587,7 +617,7 @@ static int run_load(size_t count)
                              .resume_bytes_total_max = 1u << 30,
                              .public_targets = public,
                              .public_targets_count = 1};
-    double one_s, one_cpu, burst_s, burst_cpu, resumed;
+    double one_s, one_cpu, burst_s, burst_cpu, client_s, resumed;
     ht_gateway *gateway = NULL;
     ht_node *node = NULL;
     struct report r;
@@ -606,6 +636,7 @@ static int run_load(size_t count)
     kernel = kernel_bytes() - kernel;
     broadcasts(node, count, ROUNDS, 1, &one_s, &one_cpu);
     broadcasts(node, count, 4, BURST, &burst_s, &burst_cpu);
+    client_s = client_bursts(count, 8);
     give(DROP, 0, 0);
     (void)await();
     for (int i = 0; i < MISSED; i++) {
@@ -617,11 +648,12 @@ static int run_load(size_t count)
     resumed = (double)(now_ns() - start) / 1e9;
     printf("bytes_client=%.0f kernel_bytes=%.0f frames_s=%.0f cpu_ns=%.0f "
            "burst_frames_s=%.0f "
-           "burst_cpu_ns=%.0f resume_s=%.2f lost=%llu doubled=%llu "
+           "burst_cpu_ns=%.0f client_frames_s=%.0f resume_s=%.2f lost=%llu "
+           "doubled=%llu "
            "not_resumed=%llu\n",
            (double)(after - before) / (double)count,
            kernel > 0 ? (double)kernel / 2 / (double)count : 0, one_s, one_cpu,
-           burst_s, burst_cpu, resumed, (unsigned long long)r.lost,
+           burst_s, burst_cpu, client_s, resumed, (unsigned long long)r.lost,
            (unsigned long long)r.doubled, (unsigned long long)r.not_resumed);
     ht_gateway_free(gateway);
     ht_node_free(node);
