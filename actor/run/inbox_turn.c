@@ -230,15 +230,13 @@ HTI_FLAT void hti_inbox_step_end(ht_actor *a, ht_actor *outer)
 }
 
 /* Whatever can end a wait wakes the actor, and then the exchange fails. */
-void hti_inbox_let_go(ht_actor *a)
+bool hti_inbox_try_idle(ht_actor *a)
 {
     const struct hti_inbox *in = hti_inbox_of(a);
     unsigned running = HTI_RUN_RUNNING;
 
     /* The mailbox of an attached actor may be in its thread's hands by now. */
-    if (!in->idle || (in->attachment == NULL && hti_inbox_has_new(a)) ||
-        !atomic_compare_exchange_strong(&a->run_state, &running,
-                                        HTI_RUN_IDLE)) {
-        hti_schedule_again(a);
-    }
+    return in->idle && (in->attachment != NULL || !hti_inbox_has_new(a)) &&
+           atomic_compare_exchange_strong(&a->run_state, &running,
+                                          HTI_RUN_IDLE);
 }

@@ -26,7 +26,8 @@ static inline void hti_inbox_switch(const struct hti_inbox *in)
     }
 }
 void hti_inbox_step_end(ht_actor *actor, ht_actor *outer);
-/* Replaces hti_actor_let_go() for an actor with an inbox. */
-void hti_inbox_let_go(ht_actor *actor);
+/* Makes the slot of an actor with an inbox IDLE.  Returns false instead if the
+ * actor has more to do. */
+bool hti_inbox_try_idle(ht_actor *actor);
 
 #endif /* HTI_ACTOR_RUN_INBOX_TURN_H */

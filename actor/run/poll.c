@@ -56,8 +56,8 @@ static void note(struct hti_poll *p, ht_actor *a, unsigned *looks)
 /* Without memory no actor gets a goal, so the poll has only its first round. */
 static void note_all(struct hti_sched *s, struct hti_poll *p)
 {
-    const struct hti_run_queue *lists[] = {&s->urgent, &s->staying,
-                                           &s->movable};
+    const struct hti_run_queue *lists[] = {&s->urgent, &s->staying, &s->quick,
+                                           &s->busy};
     uint32_t slots = s->node->slots_count + 1;
     unsigned looks = 0;
     ht_actor *a;
@@ -113,7 +113,7 @@ static unsigned catch_up(struct hti_sched *s, struct hti_poll *p)
     unsigned handled = 0;
     ht_actor *a;
 
-    while (!hti_thread.end_turn && (a = hti_queue_pop(s)) != NULL) {
+    while (!hti_thread.end_turn && (a = hti_queue_pop(s, true)) != NULL) {
         if (left_of(p, a) > 0) {
             handled += run_towards_goal(s, a, left_of(p, a));
         } else if (p->is_uncounted || left_of(p, owner_of(a)) > 0) {
@@ -125,7 +125,7 @@ static unsigned catch_up(struct hti_sched *s, struct hti_poll *p)
     p->phase = s->queued != 0 ? HTI_POLL_CATCHES_UP : HTI_POLL_NONE;
     while ((a = STAILQ_FIRST(&passed)) != NULL) {
         STAILQ_REMOVE_HEAD(&passed, run_entry);
-        hti_schedule(a);
+        hti_schedule_anywhere(a, hti_place_at_end(a));
     }
     hti_thread.last_items = 0;
     return handled;

@@ -14,6 +14,7 @@
 #include "actor/sched/fiber.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/sched.h"
+#include "actor/sched/share.h"
 #include "actor/sched/slice.h"
 #include "actor/sched/steal.h"
 
@@ -89,7 +90,9 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     turns = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) - turns;
     more = atomic_load(&s->queued) != 0;
     s->lets_pass = more && (turns > passing || turns == 0);
-    if (more && budget > 0) {
+    if (!more) {
+        hti_share_reset(s);
+    } else if (budget > 0) {
         hti_steal_to_even_out(s);
     }
     return (struct hti_round_result){

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* turn.c - runs an actor's turn, which is its time slice on a scheduler.  A
  * turn takes items out of the mailbox and runs the callback for each, until its
- * time is over (sched/slice.h). */
+ * time is over (sched/slice.h, sched/share.h). */
 #include "actor/run/turn.h"
 
 #include "actor/call/call.h"
@@ -16,6 +16,7 @@
 #include "actor/run/lifecycle.h"
 #include "actor/sched/affinity.h"
 #include "actor/sched/run_queue.h"
+#include "actor/sched/share.h"
 #include "actor/sched/slice.h"
 #include "actor/send/failure.h"
 #include "actor/send/message.h"
@@ -238,12 +239,19 @@ struct row {
     unsigned count;
 };
 
+static HTI_RARE void count_row(const ht_node *node, struct row *row)
+{
+    if (node->remote != NULL) {
+        node->remote->count(node->remote_arg, row->via, HTI_CAST_HANDLED,
+                            row->count);
+    }
+    row->via = 0;
+}
+
 static inline void end_row(const ht_actor *a, struct row *row)
 {
-    if (HTI_SELDOM(row->via != 0) && a->node->remote != NULL) {
-        a->node->remote->count(a->node->remote_arg, row->via, HTI_CAST_HANDLED,
-                               row->count);
-        row->via = 0;
+    if (HTI_SELDOM(row->via != 0)) {
+        count_row(a->node, row);
     }
 }
 
@@ -402,8 +410,35 @@ static HTI_RARE void stay(ht_actor *a)
     atomic_fetch_sub(&node->staying, 1);
 }
 
-/* Ends a turn in which n items were handled. */
-static void end_turn(ht_actor *a, unsigned n)
+/* Makes the slot IDLE.  Returns false instead if the actor has more to do. */
+static bool try_idle(ht_actor *a)
+{
+    while (hti_mpsc_is_empty(&a->mailbox)) {
+        unsigned running = HTI_RUN_RUNNING;
+
+        if (atomic_compare_exchange_strong(&a->run_state, &running,
+                                           HTI_RUN_IDLE)) {
+            return true;
+        }
+        atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+        /* Only after a wake: an actor that keeps messages in its load would
+         * otherwise spin while it drains, or while senders wait for it. */
+        if (atomic_load(&a->control) != 0 || atomic_load(&a->waiters)) {
+            break;
+        }
+    }
+    return false;
+}
+
+static void let_go(ht_actor *a, enum hti_place place)
+{
+    if (!(HTI_SELDOM(a->has_inbox) ? hti_inbox_try_idle(a) : try_idle(a))) {
+        hti_schedule_again(a, place);
+    }
+}
+
+/* Ends a slice in which n items were handled. */
+static void end_slice(ht_actor *a, unsigned n)
 {
     /* A turn without an item may have run init or terminate. */
     if (n == 0) {
@@ -417,7 +452,6 @@ static void end_turn(ht_actor *a, unsigned n)
         !hti_thread.apart) {
         stay(a);
     }
-    hti_actor_let_go(a);
 }
 
 static HTI_RARE void begin_unusual_turn(struct hti_sched *s, ht_actor *a)
@@ -440,6 +474,8 @@ static void begin_turn(struct hti_sched *s, ht_actor *a)
         &s->actor_turns,
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed) + 1,
         memory_order_relaxed);
+    hti_thread.round.load =
+        atomic_load_explicit(&a->load, memory_order_relaxed);
     /* Before the first look into the mailbox; see enum hti_run_state. */
     atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
     if (HTI_SELDOM((atomic_load_explicit(&a->slow, memory_order_relaxed) |
@@ -458,7 +494,9 @@ hti_run_actor(struct hti_sched *s, ht_actor *a, unsigned limit)
     hti_thread.sends = 0;
     begin_turn(s, a);
     n = handle_some(a, limit, &turns);
-    end_turn(a, n);
+    end_slice(a, n);
+    let_go(a, HTI_PLACE_BUSY);
+    hti_slice_forget();
     return n;
 }
 
@@ -477,6 +515,17 @@ static unsigned catch_up(struct hti_sched *s)
     return hti_run_actor(s, a, 2 * hti_thread.sends);
 }
 
+/* Returns whether the next item is a reply or a signal.  The load does not
+ * count these, but an actor must keep up with them too. */
+static bool has_answer(ht_actor *a)
+{
+    const struct hti_item *item =
+        a->has_inbox ? NULL : hti_item_of(hti_mpsc_first(&a->mailbox));
+
+    return item != NULL &&
+           (item->kind == HTI_ITEM_REPLY || item->kind == HTI_ITEM_SIGNAL);
+}
+
 /* Ends a turn that needs more than giving up the slot.  Returns how much of the
  * budget it has used, apart from its n items. */
 static HTI_RARE unsigned
@@ -484,7 +533,11 @@ end_unusual_turn(struct hti_sched *s, ht_actor *a, unsigned n)
 {
     unsigned more = 0;
 
-    end_turn(a, n);
+    end_slice(a, n);
+    let_go(a, n == 0 || hti_thread.lost != NULL
+                  ? HTI_PLACE_BUSY
+                  : hti_share_end_slice(s, a, n, has_answer(a)));
+    hti_slice_forget();
     if (hti_thread.sends >= HTI_TURN_SENDS_MAX && hti_thread.receiver != a) {
         more = catch_up(s);
     }
@@ -501,15 +554,18 @@ HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
     ht_actor *a;
 
     hti_thread.sends = hti_thread.round.empty_turns = 0;
-    while (left > 0 && !hti_thread.end_turn && (a = hti_queue_pop(s)) != NULL) {
+    while (left > 0 && !hti_thread.end_turn &&
+           (a = hti_queue_pop(s, false)) != NULL) {
         unsigned n;
 
         begin_turn(s, a);
         n = handle_some(a, HTI_TURN_MESSAGES, &turns);
         left -= n;
         /* A thread that has lost its scheduler also has end_turn set. */
-        if (HTI_SELDOM(n == 0 || (hti_thread.sends | a->affinity |
-                                  hti_thread.end_turn) != 0)) {
+        if (HTI_SELDOM(n % HTI_TURN_MESSAGES == 0 ||
+                       (hti_thread.sends |
+                        (uint8_t)(a->affinity | (uint8_t)hti_thread.end_turn |
+                                  (uint8_t)hti_thread.slice_ends)) != 0)) {
             left -= end_unusual_turn(s, a, n);
         } else {
             hti_actor_let_go(a);
@@ -520,26 +576,5 @@ HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
 
 void hti_actor_let_go(ht_actor *a)
 {
-    if (HTI_SELDOM(a->has_inbox)) {
-        hti_inbox_let_go(a);
-        return;
-    }
-    for (;;) {
-        unsigned running = HTI_RUN_RUNNING;
-
-        if (!hti_mpsc_is_empty(&a->mailbox)) {
-            break;
-        }
-        if (atomic_compare_exchange_strong(&a->run_state, &running,
-                                           HTI_RUN_IDLE)) {
-            return;
-        }
-        atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
-        /* Only after a wake: an actor that keeps messages in its load would
-         * otherwise spin while it drains, or while senders wait for it. */
-        if (atomic_load(&a->control) != 0 || atomic_load(&a->waiters)) {
-            break;
-        }
-    }
-    hti_schedule_again(a);
+    let_go(a, HTI_PLACE_QUICK);
 }

@@ -22,6 +22,7 @@
 
 #include "actor/sched/run_queue.h"
 #include "actor/sched/sched_deadline.h"
+#include "actor/sched/share.h"
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define TAKE_SCAN  64 /* how far hti_queue_take() searches a run queue */
@@ -84,13 +85,77 @@ static bool may_run(struct hti_sched *s, const ht_actor *a)
            !atomic_load_explicit(&s->apart, memory_order_relaxed);
 }
 
-/* Removes an actor from staying or urgent.  The lock must be held. */
+static struct hti_run_queue *list_for(struct hti_sched *s, const ht_actor *a)
+{
+    if (a->urgent) {
+        return &s->urgent;
+    }
+    if (hti_stays_home(a)) {
+        return &s->staying;
+    }
+    return hti_place_of(a) == HTI_PLACE_QUICK ? &s->quick : &s->busy;
+}
+
+/* Counts that a has entered (n is 1) or left (-1) a list.  Returns the length
+ * of the queue.  The lock must be held. */
+static inline unsigned count(struct hti_sched *s,
+                             const struct hti_run_queue *list,
+                             const ht_actor *a,
+                             int n)
+{
+    if (list == &s->staying || (list == &s->urgent && hti_stays_home(a))) {
+        hti_queue_add(&s->unmovable, n);
+        if (a->affinity >= HTI_AFFINITY_BOUND) {
+            hti_queue_add(&s->bound, n);
+        }
+    }
+    if (list == &s->urgent) {
+        hti_queue_add(&s->urgents, n);
+    }
+    if (list != &s->quick) {
+        s->unusual += (unsigned)n;
+    }
+    return hti_queue_add(&s->queued, n);
+}
+
+static void set_ticket(ht_actor *a, uint32_t ticket, enum hti_place place)
+{
+    a->run_ticket = ticket - ticket % HTI_PLACES + place;
+}
+
+unsigned
+hti_queue_insert(struct hti_sched *s, ht_actor *a, enum hti_place place)
+{
+    struct hti_run_queue *list;
+
+    /* An actor whose turn goes on was the oldest, but may have shared its
+     * ticket with others. */
+    set_ticket(
+        a, place == HTI_PLACE_FRONT ? a->run_ticket - HTI_PLACES : s->ticket,
+        place);
+    list = list_for(s, a);
+    if (list == &s->quick) {
+        return hti_queue_append_quick(s, a);
+    }
+    if (place == HTI_PLACE_FRONT) {
+        STAILQ_INSERT_HEAD(list, a, run_entry);
+    } else {
+        STAILQ_INSERT_TAIL(list, a, run_entry);
+        s->ticket += HTI_PLACES;
+    }
+    return count(s, list, a, 1);
+}
+
+/* Removes an actor that is the first of its list.  The lock must be held. */
 static ht_actor *unqueue(struct hti_sched *s, ht_actor *a)
 {
-    struct hti_run_queue *list = a->urgent ? &s->urgent : &s->staying;
+    struct hti_run_queue *list = a == STAILQ_FIRST(&s->quick)     ? &s->quick
+                                 : a == STAILQ_FIRST(&s->busy)    ? &s->busy
+                                 : a == STAILQ_FIRST(&s->staying) ? &s->staying
+                                                                  : &s->urgent;
 
-    STAILQ_REMOVE(list, a, ht_actor, run_entry);
-    hti_queue_count(s, a, -1);
+    STAILQ_REMOVE_HEAD(list, run_entry);
+    count(s, list, a, -1);
     return a;
 }
 
@@ -105,35 +170,67 @@ static ht_actor *older_of(ht_actor *a, ht_actor *b)
                : a;
 }
 
-HTI_RARE ht_actor *hti_queue_shift(struct hti_sched *s)
+static ht_actor *oldest_movable(struct hti_sched *s)
 {
-    for (;;) {
-        ht_actor *a = STAILQ_FIRST(&s->urgent);
+    return older_of(STAILQ_FIRST(&s->quick), STAILQ_FIRST(&s->busy));
+}
 
-        if (a != NULL && s->passing > 0) {
-            s->passing--;
-        } else {
-            a = older_of(STAILQ_FIRST(&s->movable),
-                         older_of(STAILQ_FIRST(&s->staying), a));
-        }
-        if (a == STAILQ_FIRST(&s->movable)) {
-            return hti_queue_shift_movable(s);
-        }
-        if (may_run(s, unqueue(s, a))) {
+static ht_actor *if_quick(ht_actor *a)
+{
+    return a != NULL && hti_place_of(a) == HTI_PLACE_QUICK ? a : NULL;
+}
+
+/* Removes the actor that is next, from a queue that is not empty.  *ret_passes
+ * says whether it passes on credit.  The lock must be held. */
+static ht_actor *shift(struct hti_sched *s, bool has_credit, bool *ret_passes)
+{
+    ht_actor *urgent = STAILQ_FIRST(&s->urgent);
+    ht_actor *staying = STAILQ_FIRST(&s->staying);
+    ht_actor *oldest = older_of(oldest_movable(s), older_of(staying, urgent));
+    ht_actor *a = NULL;
+
+    *ret_passes = false;
+    if (urgent != NULL && s->passing > 0) {
+        s->passing--;
+        a = urgent;
+    } else if (has_credit) {
+        a = older_of(STAILQ_FIRST(&s->quick),
+                     older_of(if_quick(staying), if_quick(urgent)));
+        *ret_passes = a != NULL && a != oldest;
+    }
+    a = unqueue(s, a != NULL ? a : oldest);
+    if (a != oldest) {
+        set_ticket(a, 0, HTI_PLACE_AHEAD);
+    }
+    return a;
+}
+
+HTI_FLAT HTI_RARE ht_actor *hti_queue_pop_unusual(struct hti_sched *s,
+                                                  bool in_order)
+{
+    do {
+        bool passes;
+        ht_actor *a = shift(s, !in_order && s->share.credit_ns > 0, &passes);
+
+        if (may_run(s, a)) {
+            hti_spin_unlock(&s->lock);
+            if (passes) {
+                hti_passing_turn_begin(s);
+            }
             return a;
         }
         STAILQ_INSERT_TAIL(&s->parked, a, run_entry);
-    }
+    } while (atomic_load(&s->queued) != 0);
+    hti_spin_unlock(&s->lock);
+    return NULL;
 }
 
 ht_actor *hti_queue_shift_stealable(struct hti_sched *s)
 {
     ht_actor *a = STAILQ_FIRST(&s->urgent);
 
-    return a != NULL && !hti_stays_home(a) &&
-                   older_of(STAILQ_FIRST(&s->movable), a) == a
-               ? unqueue(s, a)
-               : hti_queue_shift_movable(s);
+    a = older_of(oldest_movable(s), a != NULL && !hti_stays_home(a) ? a : NULL);
+    return a != NULL ? unqueue(s, a) : NULL;
 }
 
 static bool is_near_front(const struct hti_run_queue *list,
@@ -151,17 +248,17 @@ static bool is_near_front(const struct hti_run_queue *list,
  * read to learn which list it is in. */
 bool hti_queue_take(struct hti_sched *s, ht_actor *a)
 {
-    bool taken = true;
+    struct hti_run_queue *lists[] = {&s->quick, &s->busy, &s->urgent,
+                                     &s->staying};
+    bool taken = false;
 
     hti_spin_lock(&s->lock);
-    if (is_near_front(&s->movable, a)) {
-        STAILQ_REMOVE(&s->movable, a, ht_actor, run_entry);
-        hti_queue_add(&s->queued, -1);
-    } else if (is_near_front(&s->urgent, a) ||
-               (is_near_front(&s->staying, a) && may_run(s, a))) {
-        (void)unqueue(s, a);
-    } else {
-        taken = false;
+    for (size_t i = 0; !taken && i < sizeof lists / sizeof lists[0]; i++) {
+        taken = is_near_front(lists[i], a) && may_run(s, a);
+        if (taken) {
+            STAILQ_REMOVE(lists[i], a, ht_actor, run_entry);
+            count(s, lists[i], a, -1);
+        }
     }
     hti_spin_unlock(&s->lock);
     return taken;
@@ -181,7 +278,7 @@ void hti_queue_unpark(struct hti_sched *s)
     atomic_store_explicit(&s->apart, false, memory_order_relaxed);
     while ((a = STAILQ_FIRST(&s->parked)) != NULL) {
         STAILQ_REMOVE_HEAD(&s->parked, run_entry);
-        hti_queue_append(s, a, true);
+        hti_queue_insert(s, a, HTI_PLACE_BUSY);
     }
     hti_spin_unlock(&s->lock);
     hti_wake(s->node, s->index);
@@ -205,30 +302,42 @@ void hti_wake_helper(ht_node *node)
     }
 }
 
-HTI_RARE void hti_call_for_help(ht_node *node)
+HTI_RARE void hti_call_for_help(struct hti_sched *s)
 {
+    ht_node *node = s->node;
+
     if (hti_thread.node == node && !hti_thread.in_turn) {
         hti_thread.help_withheld = true;
+    } else if (hti_thread.node == node && atomic_load(&node->resting) != 0 &&
+               !atomic_load(&s->in_slow_turn)) {
+        hti_thread.round.owes_help = true;
     } else {
         hti_wake_helper(node);
     }
 }
 
-HTI_RARE void hti_schedule_anywhere(ht_actor *a)
+HTI_FLAT HTI_RARE void hti_schedule_anywhere(ht_actor *a, enum hti_place place)
 {
     ht_node *node = a->node;
     struct hti_sched *here = hti_here(node), *s = here;
     bool stays = hti_stays_home(a);
+    unsigned n;
 
     if (here == NULL || stays) {
         s = &node->scheds[atomic_load_explicit(&a->home, memory_order_relaxed)];
     }
+    if (place == HTI_PLACE_QUICK && hti_is_slow(a)) {
+        place = HTI_PLACE_BUSY;
+    }
+    hti_spin_lock(&s->lock);
+    n = hti_queue_insert(s, a, place);
+    hti_spin_unlock(&s->lock);
     /* A scheduler's thread turns after whatever it does now.  A program that
      * drives a node itself may instead go and wait for its descriptor. */
-    hti_schedule_on(s, a,
-                    here != NULL && s == here &&
-                        (!node->single_threaded || hti_thread.node == node),
-                    stays);
+    hti_queue_announce(s, n,
+                       here != NULL && s == here &&
+                           (!node->single_threaded || hti_thread.node == node),
+                       stays);
 }
 
 HTI_FLAT void hti_schedule(ht_actor *a)
@@ -244,13 +353,13 @@ void hti_actor_move_in(ht_actor *a)
     }
 }
 
-HTI_FLAT void hti_schedule_again(ht_actor *a)
+HTI_FLAT void hti_schedule_again(ht_actor *a, enum hti_place place)
 {
     /* Otherwise the senders that are bound to a busy actor would gather on
      * another scheduler, and keep it busy from there for ever. */
     hti_actor_move_in(a);
     atomic_exchange(&a->run_state, HTI_RUN_QUEUED);
-    hti_schedule_inline(a);
+    hti_schedule_anywhere(a, place);
 }
 
 /* ---- deadlines and turns ------------------------------------------------ */
@@ -317,11 +426,13 @@ ht_err hti_scheds_new(ht_node *node)
 
         s->node = node;
         s->index = i;
-        STAILQ_INIT(&s->movable);
+        STAILQ_INIT(&s->quick);
+        STAILQ_INIT(&s->busy);
         STAILQ_INIT(&s->staying);
         STAILQ_INIT(&s->urgent);
         STAILQ_INIT(&s->parked);
         hti_mpsc_init(&s->back);
+        hti_share_reset(s);
         s->now_ns = hti_now(node);
     }
     return hti_sched_threads_new(node);

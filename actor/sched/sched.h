@@ -34,8 +34,6 @@ void hti_schedule(ht_actor *actor);
 /* Makes the scheduler on which the actor runs its home, if it may move.  (run)
  */
 void hti_actor_move_in(ht_actor *actor);
-/* Gives up a slot that has more to do, and queues it again.  (run) */
-void hti_schedule_again(ht_actor *actor);
 
 /* Works like hti_actor_alert(), but always writes the state.  That write also
  * publishes an earlier release store, which then needs no fence. */

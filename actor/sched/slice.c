@@ -4,6 +4,7 @@
 #include "actor/sched/slice.h"
 
 #include "actor/sched/run_queue.h"
+#include "actor/sched/share.h"
 
 /* An actor counts as slow until so many of its items in a row were quick. */
 #define SLOW_ITEMS 4
@@ -30,7 +31,7 @@ static void call_helper(struct hti_sched *s, unsigned kept)
 
     kept = unmovable > kept ? unmovable : kept;
     if (queued > kept) {
-        hti_call_for_help(s->node);
+        hti_wake_helper(s->node);
     }
 }
 
@@ -58,10 +59,22 @@ void hti_round_begin(struct hti_sched *s, uint64_t now_ns)
     say_slow(s, false); /* A thread may have lost s in a slow turn. */
 }
 
-HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
+static void time_next_item(struct hti_sched *s)
 {
     hti_thread.round.untimed = hti_thread.round.stride = 1;
     hti_thread.round.timed_ns = hti_now(s->node);
+}
+
+void hti_passing_turn_begin(struct hti_sched *s)
+{
+    time_next_item(s);
+    hti_thread.round.actor = NULL;
+    hti_thread.round.passes = hti_thread.slice_ends = true;
+}
+
+HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
+{
+    time_next_item(s);
     /* A bound sender is slow only because it sends many messages at once, and
      * its receiver is better off on the same core (affinity.c). */
     if (a->affinity < HTI_AFFINITY_BOUND) {
@@ -119,8 +132,18 @@ HTI_RARE bool hti_stride_end(ht_actor *a)
         r->turn_ns = r->timed_ns;
     }
     r->timed_ns = now_ns;
+    r->slice_ns = now_ns - r->turn_ns;
     if (r->owes_help) {
         help_unless_quick(r);
+    }
+    if (hti_thread.lost == NULL) {
+        hti_share_count(hti_thread.sched, took_ns, r->passes);
+    }
+    /* An actor that is cut short waits for all busy ones.  So one that passes
+     * gets a longer slice, which the end of the round does not interrupt. */
+    if (r->passes && r->slice_ns < OVERRUN_NS) {
+        r->untimed = 1;
+        return true;
     }
     if (took_ns >= HTI_SLICE_NS) {
         r->stride = 1;
@@ -132,7 +155,8 @@ HTI_RARE bool hti_stride_end(ht_actor *a)
         hti_thread.end_turn = true;
         hti_thread.last_items = 0;
     }
-    if (is_slow || now_ns - r->turn_ns >= HTI_SLICE_NS) {
+    if (is_slow || r->slice_ns >= HTI_SLICE_NS) {
+        hti_thread.slice_ends = true;
         r->actor = NULL;
     }
     return r->actor != NULL;

@@ -11,7 +11,8 @@
  * length of a round: it steals nothing, and nobody wakes it to help.
  *
  * Only one helper is woken at a time, because quick actors are often done
- * before it is awake.  It wakes the next one unless it has looked in vain.
+ * before it is awake.  It wakes the next one unless it has looked in vain.  For
+ * actors that are not slow, a resting thief counts as a helper on its way.
  *
  * A scheduler that is never idle compares its queue with one other in each
  * round, and takes half of the difference if the actors there wait long. */
@@ -46,7 +47,7 @@ take(struct hti_sched *thief, struct hti_sched *s, unsigned count)
     hti_spin_lock(&thief->lock);
     for (unsigned i = 0; i < n; i++) {
         hti_set_home(taken[i], thief->index);
-        hti_queue_append(thief, taken[i], false);
+        hti_queue_insert(thief, taken[i], hti_place_at_end(taken[i]));
     }
     hti_spin_unlock(&thief->lock);
     atomic_fetch_add_explicit(&thief->steals, n, memory_order_relaxed);
@@ -99,7 +100,10 @@ void hti_steal_end_idle(struct hti_sched *s)
         s->thief.was_woken = true;
         atomic_store(&s->node->helper_comes, false);
     }
-    s->thief.is_idle = false;
+    if (s->thief.is_resting) {
+        atomic_fetch_sub(&s->node->resting, 1);
+    }
+    s->thief.is_idle = s->thief.is_resting = false;
 }
 
 /* The scheduler will not look for work now.  If it was woken to help, it wakes
@@ -139,6 +143,8 @@ static bool is_overdrawn(struct hti_sched *s, int64_t gain_ns)
         return false;
     }
     stop_looking(s);
+    t->is_resting = true;
+    atomic_fetch_add(&node->resting, 1);
     t->rests_until_ns = hti_now(node) + HTI_ROUND_NS;
     return true;
 }
@@ -172,6 +178,7 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
 {
     struct hti_sched *thief = &node->scheds[sched];
     struct hti_thief *t = &thief->thief;
+    bool has_rested = t->rests_until_ns != 0;
 
     hti_steal_end_idle(thief);
     if (node->scheds_count == 1 || must_rest(thief)) {
@@ -192,6 +199,7 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
             note_steal(s, count, now_ns);
             /* If they turn out to be slow, further schedulers are woken. */
             hti_thread.help_withheld = count > 1;
+            t->was_woken |= has_rested;
             stop_looking(thief);
             return true;
         }

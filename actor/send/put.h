@@ -41,6 +41,18 @@ ht_err hti_overflow(ht_actor *actor,
                     uint64_t bytes,
                     bool *full);
 
+/* Returns whether the item makes the mailbox more than half full.  That is true
+ * whenever hti_is_full() is. */
+static inline bool
+hti_fills_half(const ht_actor *a, uint64_t load, uint64_t bytes)
+{
+    return HTI_LOAD_MESSAGES(load) >=
+               atomic_load_explicit(&a->messages_max, memory_order_relaxed) /
+                   2 ||
+           HTI_LOAD_BYTES(load) + bytes >
+               atomic_load_explicit(&a->bytes_max, memory_order_relaxed) / 2;
+}
+
 /* Queues an item that counts as one message of that many bytes.  If full is
  * NULL, a full mailbox refuses the item.  Otherwise it accepts the item, and
  * *full is set. */
@@ -61,8 +73,12 @@ static inline ht_err hti_put(ht_actor *a,
     if (HTI_SELDOM(atomic_load(&a->control) & HTI_CONTROL_DRAIN)) {
         return hti_turn_away(a, charge);
     }
-    if (HTI_SELDOM(hti_is_full(a, load, bytes))) {
-        return hti_overflow(a, pid, item, bytes, full);
+    if (HTI_SELDOM(hti_fills_half(a, load, bytes))) {
+        /* A long turn of the sender would fill the other half. */
+        hti_thread.round.filler = hti_thread.actor;
+        if (hti_is_full(a, load, bytes)) {
+            return hti_overflow(a, pid, item, bytes, full);
+        }
     }
     hti_push(a, pid, item);
     return HT_OK;

@@ -83,16 +83,17 @@ struct hti_watch;
 
 /* ---- schedulers --------------------------------------------------------- */
 
-/* The most items that an actor handles in an ordinary turn, if they fit into
- * its time: see sched/slice.h. */
+/* The most items that an actor handles in one slice of its turn, if they fit
+ * into that time: see sched/slice.h. */
 #define HTI_TURN_MESSAGES 64
 
 STAILQ_HEAD(hti_run_queue, ht_actor);
 
 /* What a scheduler remembers about stealing: see sched/steal.c. */
 struct hti_thief {
-    bool is_idle;   /* It has set its bit in idle_scheds. */
-    bool was_woken; /* It was woken to help, and has not looked yet. */
+    bool is_idle;    /* It has set its bit in idle_scheds. */
+    bool was_woken;  /* It was woken to help, and has not looked yet. */
+    bool is_resting; /* It counts in ht_node.resting. */
     /* How many actors the latest steal by this scheduler or from it has moved,
      * and when.  The thief writes them. */
     _Atomic unsigned moved;
@@ -102,6 +103,14 @@ struct hti_thief {
     uint64_t evened_ns;      /* when it has last compared the queues */
     unsigned compared;       /* with which scheduler, counted from this one */
     uint64_t seen_turns[HTI_SCHEDS_MAX];
+};
+
+/* The accounts of a scheduler's time: see sched/share.h. */
+struct hti_share {
+    int64_t credit_ns; /* Quick actors pass busy ones while it is positive. */
+    int64_t spare_ns;  /* for turns that go on with a backlog */
+    int64_t mean_ns;   /* of the first slices of busy actors' recent turns */
+    int64_t left_ns, backlog; /* what is left of the turn that goes on */
 };
 
 /* What was waiting when a poll began: see run/poll.h. */
@@ -117,9 +126,10 @@ struct hti_sched {
     unsigned index;
 
     struct hti_spin lock; /* of the run queue */
-    /* the three lists of the run queue: see sched/run_queue.h */
-    struct hti_run_queue movable, staying, urgent;
-    uint32_t stayed; /* how many actors have ever entered staying or urgent */
+    /* the four lists of the run queue: see sched/run_queue.h */
+    struct hti_run_queue quick, busy, staying, urgent;
+    uint32_t ticket;  /* It grows when an actor enters any list but quick. */
+    unsigned unusual; /* how many actors are in those lists */
     /* the length of the run queue; written under lock */
     _Atomic unsigned queued;
     _Atomic unsigned bound; /* how many queued actors are bound by affinity */
@@ -140,6 +150,7 @@ struct hti_sched {
     _Atomic uint64_t now_ns;        /* when its round began */
     struct hti_deadline *deadlines; /* the root of its heap; in nanoseconds */
     struct hti_thief thief;
+    struct hti_share share;
     unsigned extra_budget; /* more messages for the next turn */
     bool lets_pass;        /* The next round begins with the urgent actors. */
     unsigned passing;      /* how many of them may still pass in this round */
@@ -357,8 +368,9 @@ struct ht_actor {
     /* queued events of groups and nodes */
     _Atomic uint32_t news;            /* [registry, mailbox] */
     STAILQ_ENTRY(ht_actor) run_entry; /* [sched] the run queue's lock */
-    /* The value of hti_sched.stayed when the actor was queued.  The run queue's
-     * lock guards it. */
+    /* The value of hti_sched.ticket when the actor was queued, plus its enum
+     * hti_place.  The run queue's lock guards it, and the runner may read it.
+     */
     uint32_t run_ticket; /* [sched] */
     bool busy;           /* [run] (run) see hti_actor_set_busy() */
     /* (lock) An actor of another node or process has linked itself to it. */
@@ -523,6 +535,8 @@ struct ht_node {
     _Atomic uint64_t idle_scheds;
     /* A scheduler was woken to help, and has not noticed that yet. */
     _Atomic bool helper_comes;
+    /* How many schedulers sleep until their rest is over: see sched/steal.c. */
+    _Atomic unsigned resting;
     /* Every message reads some of the next fields.  This keeps them out of the
      * cache line that changes whenever a scheduler becomes idle. */
     char gap[128];

@@ -23,8 +23,13 @@ struct hti_round {
     unsigned items; /* how many were handled while it owed that help */
     uint64_t began_ns, end_ns; /* of the round */
     uint64_t timed_ns;         /* when the stride began */
-    const ht_actor *actor;     /* whose turn began at turn_ns, or NULL */
+    const ht_actor *actor;     /* whose slice began at turn_ns, or NULL */
     uint64_t turn_ns;
+    uint64_t slice_ns; /* how long the slice had lasted at timed_ns */
+    uint64_t load;     /* of the running actor, when its slice began */
+    /* The actor that has last sent to a mailbox that was half full. */
+    const ht_actor *filler;
+    bool passes; /* The running actor is quick, and has passed a busy one. */
     unsigned empty_turns; /* see hti_run_actors() */
 };
 
@@ -35,8 +40,9 @@ struct hti_thread {
      * current turn, or NULL.  If it is set, node is NULL. */
     ht_node *lost;
     struct hti_sched *sched; /* the scheduler of node or of lost */
-    bool in_turn;
     bool end_turn; /* End the turn after this callback: hti_sched_end_turn(). */
+    bool slice_ends; /* The running actor has used up its slice, or passes. */
+    bool in_turn;
     uint8_t last_items; /* how many items other actors may handle after that */
     bool apart; /* The scheduler is lost, and settled actors are parked. */
     /* No other scheduler was woken for the actors of the next round. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Senders that follow their receiver.  The test turns two schedulers itself,
  * and says how long a message takes. */
+#include "actor/sched/run_queue.h"
 #include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 #include "actor/state/slot.h"
@@ -283,7 +284,7 @@ TEST(test_those_that_stay_and_others_run_in_order)
 {
     play(0, 0, 0);
     settle();
-    node->scheds[0].stayed = UINT32_MAX - MANY / 4;
+    node->scheds[0].ticket = 0u - MANY / 4 * HTI_PLACES;
     queue_crowd(mixed);
     stop_crowd();
     for (unsigned i = 0; i < MANY; i++) {

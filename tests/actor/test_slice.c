@@ -94,19 +94,32 @@ static unsigned round_on(unsigned sched)
     return handled - before;
 }
 
-static int setup(void **state)
+static void run_until(const struct worker *w, unsigned count)
+{
+    for (unsigned rounds = 0; w->handled < count; rounds++) {
+        CHECK(rounds < 100000);
+        round_on(0);
+    }
+}
+
+static void start_node(unsigned scheds)
 {
     struct hti_rt_config config = host_config(&host, "test@localhost");
 
-    (void)state;
     ops = *config.host;
     ops.now_ns = read_clock;
     config.host = &ops;
-    config.scheds = 2;
+    config.scheds = scheds;
     config.single_threaded = false;
     in_callback = NULL;
     firing_ns = 0;
     CHECK_OK(hti_rt_new(&config, &node));
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    start_node(2);
     return 0;
 }
 
@@ -139,7 +152,7 @@ TEST(test_callbacks_that_may_wait_have_short_rounds_too)
     backlog_is_handled_in_short_rounds(true);
 }
 
-TEST(test_a_message_waits_for_one_job_of_each_busy_actor)
+TEST(test_a_message_waits_for_one_job_of_each_actor_that_woke_before)
 {
     start_crowd(16, (struct worker){.ns = JOB_NS, .repeats = true});
     start(&one, (struct worker){0});
@@ -232,6 +245,194 @@ TEST(test_long_reading_leaves_the_actors_as_long)
     hti_round_follows_reading(UINT64_C(20) * JOB_NS);
     assert_int_equal(round_on(0), 20);
     assert_int_equal(round_on(0), HTI_ROUND_NS / JOB_NS);
+}
+
+/* ---- backlogs ----------------------------------------------------------- */
+
+/* The collector needs less than a third of the time of its workers. */
+static void collector_keeps_up(unsigned workers, uint64_t job_ns, bool waits)
+{
+    start_as(&one, (struct worker){.ns = job_ns * 3 / 10},
+             (ht_actor_spec){.waits = waits});
+    start_crowd(workers,
+                (struct worker){.ns = job_ns, .repeats = true, .tells = &one});
+    handled = 0;
+    run_until(&crowd[0], 100);
+    CHECK(handled - 2 * one.handled <= 3 * workers);
+}
+
+TEST(test_a_collector_keeps_up_with_its_workers)
+{
+    collector_keeps_up(16, 200000, false);
+}
+
+TEST(test_a_collector_that_may_wait_keeps_up)
+{
+    collector_keeps_up(16, 200000, true);
+}
+
+TEST(test_a_collector_keeps_up_with_many_long_jobs)
+{
+    collector_keeps_up(CROWD, 10000000, false);
+}
+
+TEST(test_a_quick_collector_handles_more_than_a_slice_of_messages)
+{
+    start(&one, (struct worker){.ns = QUICK_NS});
+    start(&two, (struct worker){.ns = HTI_ROUND_NS, .repeats = true});
+    tell(&one, 1000);
+    tell(&two, 1);
+    run_until(&two, 1);
+    assert_int_equal(one.handled, 1000);
+}
+
+static void take_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)reply;
+    (void)arg;
+    CHECK_OK(work(self, NULL, (ht_call){0}));
+}
+
+static void call_two(ht_actor *self, void *arg)
+{
+    for (int i = 0; i < 16; i++) {
+        CHECK_OK(ht_call_async(self, two.ref, "", NULL, 0, 1, take_reply, arg,
+                               NULL));
+    }
+}
+
+TEST(test_replies_are_a_backlog_too)
+{
+    start(&one, (struct worker){.ns = JOB_NS});
+    start(&two, (struct worker){0});
+    CHECK_OK(ht_run_in(node, one.ref, call_two, NULL, NULL));
+    start_crowd(1, (struct worker){.ns = 10000000, .repeats = true});
+    run_until(&one, 16);
+    CHECK(crowd[0].handled <= 4);
+}
+
+/* So the gateway writes a burst of broadcasts to each client at once. */
+TEST(test_a_burst_is_handled_before_the_settled_actor_that_it_wakes)
+{
+    const ht_actor_spec settled = {.scheduler = 1};
+
+    start_as(&two, (struct worker){0}, settled);
+    start_as(&one, (struct worker){.ns = JOB_NS, .tells = &two}, settled);
+    tell(&one, 16);
+    run_until(&two, 1);
+    assert_int_equal(one.handled, 16);
+}
+
+TEST(test_a_pipeline_does_not_overflow_a_small_mailbox)
+{
+    for (uint32_t limit = 1; limit <= 16; limit++) {
+        start_as(&two, (struct worker){.ns = JOB_NS},
+                 (ht_actor_spec){.mailbox_messages_max = limit});
+        start(&one, (struct worker){.ns = JOB_NS, .tells = &two});
+        tell(&one, 300);
+        run_until(&two, 300);
+    }
+}
+
+TEST(test_a_backlog_leaves_a_computation_in_steps_its_share)
+{
+    start(&one, (struct worker){.ns = JOB_NS});
+    start(&two, (struct worker){.ns = JOB_NS, .repeats = true});
+    tell(&one, 2000);
+    tell(&two, 1);
+    run_until(&one, 2000);
+    CHECK(two.handled > 1800);
+}
+
+TEST(test_many_backlogs_do_not_each_get_a_long_turn)
+{
+    start_crowd(CROWD, (struct worker){.ns = JOB_NS});
+    for (unsigned i = 0; i < CROWD; i++) {
+        tell(&crowd[i], 50);
+    }
+    handled = 0;
+    run_until(&crowd[CROWD - 1], 1);
+    CHECK(handled < 2 * CROWD);
+}
+
+/* ---- quick actors beside busy ones -------------------------------------- */
+
+static void start_batch(uint64_t job_ns)
+{
+    start_crowd(CROWD, (struct worker){.ns = job_ns, .repeats = true});
+    run_until(&crowd[CROWD - 1], 1);
+}
+
+/* The first actor is woken from outside, and the second by a callback. */
+static void quick_actors_pass(uint64_t job_ns, ht_actor_spec spec)
+{
+    start_as(&two, (struct worker){.ns = 10000}, spec);
+    start_as(&one, (struct worker){.ns = 10000, .tells = &two}, spec);
+    round_on(1); /* An actor that may wait is queued after its start. */
+    start_batch(job_ns);
+    for (unsigned i = 1; i <= 100; i++) {
+        tell(&one, 3);
+        round_on(0);
+        assert_int_equal(two.handled, 3 * i);
+    }
+}
+
+TEST(test_quick_actors_pass_slow_ones)
+{
+    quick_actors_pass(1000000, (ht_actor_spec){0});
+}
+
+TEST(test_quick_actors_that_may_wait_pass_those_with_many_short_jobs)
+{
+    quick_actors_pass(5000, (ht_actor_spec){.waits = true});
+}
+
+TEST(test_quick_settled_actors_pass_too)
+{
+    quick_actors_pass(JOB_NS, (ht_actor_spec){.scheduler = 1});
+}
+
+/* Returns how long a pass over the busy actors takes beside an endless pair. */
+static uint64_t pass_beside_pair(uint64_t each_ns)
+{
+    uint64_t began_ns;
+
+    start_batch(JOB_NS);
+    start(&one, (struct worker){.ns = each_ns, .tells = &two});
+    start(&two, (struct worker){.ns = each_ns, .tells = &one});
+    tell(&one, 1);
+    began_ns = host.now_ns;
+    run_until(&crowd[CROWD - 1], 2);
+    CHECK(one.handled > 50);
+    return host.now_ns - began_ns;
+}
+
+TEST(test_quick_actors_leave_the_busy_ones_most_of_the_time)
+{
+    CHECK(pass_beside_pair(30000) < CROWD * JOB_NS * 14 / 10);
+}
+
+TEST(test_actors_that_take_no_time_starve_nobody)
+{
+    CHECK(pass_beside_pair(0) <= CROWD * JOB_NS + HTI_ROUND_NS);
+}
+
+static void check_that_two_waits(void)
+{
+    in_callback = NULL;
+    assert_int_equal(ht_self(hti_thread.actor).pid, one.ref.pid);
+}
+
+TEST(test_a_calm_node_keeps_its_order)
+{
+    start(&one, (struct worker){.ns = JOB_NS});
+    start(&two, (struct worker){0});
+    for (int i = 0; i < 20; i++) {
+        tell(&one, 1);
+        tell(&two, 1);
+        in_callback = check_that_two_waits;
+        assert_int_equal(round_on(0), 2);
+    }
 }
 
 /* ---- the actors that keep a node alive ---------------------------------- */
@@ -427,6 +628,76 @@ TEST(test_a_thief_does_not_rest_on_an_idle_node)
     atomic_fetch_or(&node->idle_scheds, 1);
     CHECK(!hti_sched_steal(node, 1));
     CHECK(hti_sched_next_steal(node, 1) == UINT64_MAX);
+}
+
+/* ---- many schedulers ---------------------------------------------------- */
+
+/* Queues 20 actors on the first of 16 schedulers, while the others are idle. */
+static void start_room(uint64_t each_ns)
+{
+    hti_rt_free(node);
+    start_node(16);
+    for (unsigned i = 1; i < 16; i++) {
+        CHECK(!hti_sched_steal(node, i));
+    }
+    start_crowd(20, (struct worker){.ns = each_ns});
+}
+
+static unsigned helpers_woken(void)
+{
+    return 15 - (unsigned)__builtin_popcountll(node->idle_scheds);
+}
+
+TEST(test_a_helper_that_finds_no_work_is_the_only_one)
+{
+    start_room(QUICK_NS);
+    assert_int_equal(round_on(0), 20);
+    assert_int_equal(round_on(1), 0);
+    CHECK(!hti_sched_steal(node, 1));
+    assert_int_equal(helpers_woken(), 1);
+}
+
+TEST(test_each_helper_that_finds_work_wakes_the_next)
+{
+    start_room(JOB_NS);
+    for (unsigned i = 1; i < 10; i++) {
+        assert_int_equal(helpers_woken(), i);
+        assert_int_equal(round_on(i), 0);
+        CHECK(hti_sched_steal(node, i));
+    }
+}
+
+TEST(test_a_helper_that_has_work_of_its_own_wakes_the_next)
+{
+    start_room(JOB_NS);
+    start(&one, (struct worker){0});
+    hti_set_home(hti_actor_find(node, one.ref.pid), 1);
+    tell(&one, 1);
+    assert_int_equal(round_on(1), 1);
+    assert_int_equal(helpers_woken(), 2);
+}
+
+static void tell_room(void)
+{
+    in_callback = NULL;
+    for (unsigned i = 0; i < 20; i++) {
+        tell(&crowd[i], 1);
+    }
+}
+
+TEST(test_only_slow_actors_get_a_helper_while_a_thief_rests)
+{
+    start_room(QUICK_NS);
+    start(&one, (struct worker){0});
+    round_on(0);
+    CHECK(!hti_sched_steal(node, 1));
+    for (unsigned woken = 1; woken <= 2; woken++) {
+        tell(&one, 1);
+        in_callback = tell_room;
+        assert_int_equal(round_on(0), 21);
+        assert_int_equal(helpers_woken(), woken);
+        crowd[0].ns = JOB_NS;
+    }
 }
 
 CHECK_MAIN(setup, teardown)
