@@ -504,8 +504,10 @@ OP(stash, ht_cast(node, boss, "stash", NULL, 0))
 
 static ht_err route(const char *key, ht_route_by by, ht_route_near near)
 {
-    const ht_route how = {
-        .by = by, .near = near, .key = key, .key_len = strlen(key)};
+    const ht_route how = {.by = by,
+                          .near = near,
+                          .key = by == HT_BY_KEY ? key : NULL,
+                          .key_len = strlen(key)};
 
     return ht_group_route(node, NULL, "g", &how, &(ht_ref){0});
 }

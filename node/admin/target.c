@@ -82,9 +82,9 @@ static ht_err resolve(struct hti_asked *asked,
                       ht_ref *ret_ref)
 {
     const char *scope = target->scope[0] != '\0' ? target->scope : NULL;
-    const ht_route route = {.by =
-                                target->key[0] != '\0' ? HT_BY_KEY : HT_BY_TURN,
-                            .key = target->key,
+    bool has_key = target->key[0] != '\0';
+    const ht_route route = {.by = has_key ? HT_BY_KEY : HT_BY_TURN,
+                            .key = has_key ? target->key : NULL,
                             .key_len = strlen(target->key)};
     ht_node *node = asked->admin->node;
     ht_err err;

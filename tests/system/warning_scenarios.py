@@ -55,3 +55,12 @@ def a_strict_check_covers_the_add_ons(scene):
                        ("[entities]\nweight = 5\nalone = yes\n", None)]:
         contains(check(scene, base + text, "--strict", code=1).err, "no effect")
         equal(check(scene, base + (text + cure if cure else text.replace("yes", "no")), "--strict").err, "")
+
+
+@scenario
+def the_commands_cause_no_warning(scene):
+    node = scene.node("a", "--load", f"{scene.build}/examples/calculator/calculator_plugin.so")
+    node.run("call", "group:calculators", "Add", "{}")
+    node.run("call", "group:calculators", "Add", "{}", "--key", "k")
+    node.stop()
+    equal("HT-INVALID" in node.log(), False)
