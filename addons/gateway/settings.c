@@ -58,11 +58,6 @@ void gw_warn_of_config(ht_node *node, const ht_gateway_config *c)
     warn_if(node, HTI_LACKS_COUNT(c, grpc_services));
     warn_if(node, c->prefer_http2 && c->certificate == NULL,
             "prefer_http2 has no effect; set certificate");
-    warn_if(
-        node,
-        c->rules_count > 0 && c->token_key_file == NULL &&
-            c->issuers_count == 0,
-        "the rules for claims have no effect; set token_key_file or an issuer");
     for (size_t i = 0; c->issuers != NULL && i < c->issuers_count; i++) {
         const ht_gateway_issuer *at = &c->issuers[i];
 

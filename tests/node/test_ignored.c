@@ -14,6 +14,8 @@
  * program also runs as a node;
  * - the fields of an ht_dest that concern only calls or only streams, as one
  * ht_dest serves all kinds of message;
+ * - a gateway's rules for claims without a key for tokens, as that is optional
+ * in the manifests for Kubernetes;
  * - link and monitor of a supervisor's child, which is always linked, and
  * confirm of an entity that is alone, which is always current. */
 #include <hardtack/entity.h>
@@ -632,14 +634,6 @@ IGNORED(grpc_services, "grpc_services_count is 0")
 {
     gateway((ht_gateway_config){.grpc_services = LIST("a.B=echo"),
                                 .grpc_services_count = !wrong});
-}
-
-IGNORED(claims, "set token_key_file")
-{
-    gateway(
-        (ht_gateway_config){.rules = &(ht_gateway_rule){"*", "echo"},
-                            .rules_count = 1,
-                            .token_key_file = wrong ? NULL : role.cookie_file});
 }
 
 IGNORED(claims_count, "rules_count is 0")
