@@ -128,7 +128,8 @@ def readme(scene):
 
 @named_scenario("manual_tutorial")
 def tutorial(scene):
-    follow(scene, "docs/tutorial.md")
+    terminal = follow(scene, "docs/tutorial.md")
+    check(terminal, "HT_SIM_SEED=1 ./test_counter >simulated.txt 2>&1 && ! grep HT-INVALID simulated.txt", "")
 
 
 @named_scenario("manual_ci_runs_the_other_commands")

@@ -294,12 +294,13 @@ ht_err hts_kv_front_serve(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     const struct method *method = method_of(ht_msg_variant(msg));
     ht_reader reader = ht_reader_args(msg);
-    struct hti_pb_in in = hti_pb_open(ht_read_bytes(&reader));
+    struct hti_pb_in in;
     ht_bytes request;
 
     if (method == NULL || call.id == 0) {
         return serve_own(ht_state(self), msg, call);
     }
+    in = hti_pb_open(ht_read_bytes(&reader));
     if (ht_read_end(&reader) != HT_OK || !hti_pb_len(&in, &request)) {
         return HT_EARGS;
     }
