@@ -27,7 +27,8 @@ uint64_t hti_hash_alike(const void *data, size_t len, uint64_t seed);
  * too long if there are a million.  So its two macros for that are replaced by
  * linear hashing: a large table splits only some of its buckets at a time.
  * log2_num_buckets is rounded up, and gives the size of the array. */
-#if !defined(HASH_TO_BKT) || !defined(HASH_EXPAND_BUCKETS)
+#if defined(UTHASH_VERSION) &&                                                 \
+    !(defined(HASH_TO_BKT) && defined(HASH_EXPAND_BUCKETS))
 #error "this version of uthash grows its tables in an unknown way"
 #endif
 #undef HASH_TO_BKT
