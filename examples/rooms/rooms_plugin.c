@@ -31,13 +31,13 @@ static ht_err enter(ht_node *node, const char *room)
     return err;
 }
 
-/* Clients call Enter(room) and Say(room, line).  Relays cast Pass(room, line)
+/* Clients call enter(room) and say(room, line).  Relays cast pass(room, line)
  * to each other. */
 static ht_err relay(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     static const ht_dest relays = {.group = "relays", .all = true};
     const char *method = ht_msg_variant(msg);
-    bool enters = strcmp(method, "Enter") == 0;
+    bool enters = strcmp(method, "enter") == 0;
     ht_node *node = ht_actor_node(self);
     ht_reader in = ht_reader_args(msg);
     ht_bytes args = ht_msg_args(msg), name = ht_read_str(&in);
@@ -51,10 +51,10 @@ static ht_err relay(ht_actor *self, const ht_msg *msg, ht_call call)
              (const char *)name.data);
     if (enters)
         err = enter(node, room);
-    else if (strcmp(method, "Say") == 0)
-        err = ht_cast_to(node, &relays, "Pass", args.data, args.len);
-    else if (strcmp(method, "Pass") == 0)
-        ht_group_cast(node, ROOMS, room, "Line", line.data, line.len);
+    else if (strcmp(method, "say") == 0)
+        err = ht_cast_to(node, &relays, "pass", args.data, args.len);
+    else if (strcmp(method, "pass") == 0)
+        ht_group_cast(node, ROOMS, room, "line", line.data, line.len);
     else
         return HT_ENOVARIANT;
     if (err)

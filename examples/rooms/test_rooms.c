@@ -24,7 +24,7 @@ static void ask(ht_sim *sim, unsigned node, const char *room, const char *line)
     ht_args_str(&args, room);
     if (line != NULL)
         ht_args_str(&args, line);
-    HT_SIM_OK(sim, ht_probe_call(client, to, line != NULL ? "Say" : "Enter",
+    HT_SIM_OK(sim, ht_probe_call(client, to, line != NULL ? "say" : "enter",
                                  args.data, args.len, 5000));
     ht_args_fini(&args);
     answer = ht_probe_next(client, 5000);
