@@ -58,6 +58,17 @@ class Broadcast(Pair):
         await until(lambda: all(member.seen == [1, 2, 3] for member in members))
         self.assertLess(await self.sent_bytes() - before, 4 * len(FILLING))
 
+    async def test_a_cast_leaves_in_the_next_round_of_the_loop(self):
+        member = Member()
+        (ref,) = await self.join("prompt", [member])
+        first = asyncio.create_task(self.client.group("prompt", Member, all=True).note.cast(1))
+        for _ in range(2):
+            await asyncio.sleep(0)
+        await self.client.actor(ref, Member).note.cast(2)
+        await first
+        await until(lambda: len(member.seen) == 2)
+        self.assertEqual(member.seen, [1, 2])
+
     async def test_members_with_different_services(self):
         members = [Member(), Reordered(), Stranger()]
         await self.join("mixed", members)

@@ -172,26 +172,25 @@ class Target:
         to = self.link.destination(ref, tries=self.tries, retry=self.retry)
         return Target(self.link, to, repr(ref), fixed, self.ms)
 
-    async def by_service(self, instance: bytes, pids: list[int]) -> dict[ServiceType | BaseException, list[int]]:
-        """Divides members of one node by their service, or by the error that their description has ended with."""
+    def by_service(self, instance: bytes, pids: list[int]) -> dict[ServiceType | None, list[int]]:
+        """Divides members of one node by their service.  None stands for those that are not described yet."""
         if self.fixed is not None:
             return {self.fixed: pids}
-        known = self._described.get(instance, {})
-        found: dict[int, ServiceType | BaseException] = {pid: known[pid] for pid in pids if pid in known}
-        asked = {}
+        before, self._described[instance] = self._described.get(instance, {}), {}
+        parts: dict[ServiceType | None, list[int]] = {}
         for pid in pids:
-            if pid not in found:
-                member = self.member(Ref(instance, pid), None)
-                if (key := member.locate()) in self.link.services:
-                    found[pid] = self.link.services[key]
-                else:
-                    asked[pid] = member.service(key)
-        found.update(zip(asked, await asyncio.gather(*asked.values(), return_exceptions=True), strict=True))
-        self._described[instance] = {pid: one for pid, one in found.items() if isinstance(one, ServiceType)}
-        parts: dict[ServiceType | BaseException, list[int]] = {}
-        for pid in pids:
-            parts.setdefault(found[pid], []).append(pid)
+            found = before.get(pid) or self.link.services.get(self.member(Ref(instance, pid), None).locate())
+            if found is not None:
+                self._described[instance][pid] = found
+            parts.setdefault(found, []).append(pid)
         return parts
+
+    async def describe_member(self, ref: Ref) -> ServiceType:
+        member = self.member(ref, None)
+        return await member.service(member.locate())
+
+    def remember(self, instance: bytes, pids: list[int], found: ServiceType) -> None:
+        self._described.setdefault(instance, {}).update(dict.fromkeys(pids, found))
 
 
 class Patience:
@@ -223,25 +222,40 @@ class Broadcast:
     async def send(self) -> list[Any]:
         """Returns the result or the exception for each member."""
         rows, by_node = self._target.members()
-        await asyncio.gather(*(self._send_to_node(instance, pids) for instance, pids in by_node.items()))
+        parts = [
+            (instance, part, found)
+            for instance, pids in by_node.items()
+            for found, part in self._target.by_service(instance, pids).items()
+        ]
+        await self._send_to(parts)
         return [self._results.get(row) for row in rows]
 
-    def _note(self, instance: bytes, pids: list[int], result: Any) -> None:
-        if result is not None:
-            self._results.update(((instance, pid), result) for pid in pids)
-
-    async def _send_to_node(self, instance: bytes, pids: list[int]) -> None:
-        sends: list[tuple[list[int], Awaitable[Any]]] = []
-        for found, part in (await self._target.by_service(instance, pids)).items():
-            if isinstance(found, BaseException):
-                self._note(instance, part, found)
+    async def _send_to(self, parts: list[tuple[bytes, list[int], ServiceType | None]]) -> None:
+        """All messages to described members leave in the loop's next round, so that later tasks do not overtake them."""
+        sends: list[tuple[bytes, list[int], Awaitable[Any]]] = []
+        for instance, pids, found in parts:
+            if found is None:
+                sends.append((instance, pids, self._describe_and_send(instance, pids)))
             elif method := self._cast_of(found):
-                sends.append((part, self._cast(instance, part, method)))
+                sends.append((instance, pids, self._cast(instance, pids, method)))
             else:
-                sends += (([pid], self._send_to_one(Ref(instance, pid), found)) for pid in part)
-        results = await asyncio.gather(*(send for _, send in sends), return_exceptions=True)
-        for (part, _), result in zip(sends, results, strict=True):
-            self._note(instance, part, result)
+                sends += ((instance, [pid], self._send_to_one(Ref(instance, pid), found)) for pid in pids)
+        results = await asyncio.gather(*(send for _, _, send in sends), return_exceptions=True)
+        for (instance, pids, _), result in zip(sends, results, strict=True):
+            if result is not None:
+                self._results.update(((instance, pid), result) for pid in pids)
+
+    async def _describe_and_send(self, instance: bytes, pids: list[int]) -> None:
+        questions = (self._target.describe_member(Ref(instance, pid)) for pid in pids)
+        parts: dict[ServiceType, list[int]] = {}
+        for pid, answer in zip(pids, await asyncio.gather(*questions, return_exceptions=True), strict=True):
+            if isinstance(answer, BaseException):
+                self._results[instance, pid] = answer
+            else:
+                parts.setdefault(answer, []).append(pid)
+        for found, part in parts.items():
+            self._target.remember(instance, part, found)
+        await self._send_to([(instance, part, found) for found, part in parts.items()])
 
     def _cast_of(self, found: ServiceType) -> MethodType | None:
         try:
