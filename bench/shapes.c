@@ -189,8 +189,12 @@ static ht_err serve_later(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     (void)msg;
     serve_for(CALL_US);
-    return ht_call_name_async(self, NULL, "echo", "Get", NULL, 0, 0, answer_now,
-                              (void *)(uintptr_t)call.id, NULL);
+    /* This fails if the caller's time is over, which must not end the actor. */
+    if (ht_call_name_async(self, NULL, "echo", "Get", NULL, 0, 0, answer_now,
+                           (void *)(uintptr_t)call.id, NULL) != HT_OK) {
+        (void)ht_reply_error(self, call, HT_EEXPIRED, NULL);
+    }
+    return HT_OK;
 }
 
 static const ht_behavior passer = {.handle = pass_on},
