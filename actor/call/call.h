@@ -23,8 +23,13 @@ struct hti_answer {
     uint64_t deadline_ns;
     struct hti_cancel_record *cancel_record; /* NULL: not needed so far */
     uint32_t generation;
-    uint32_t next_free;
+    union {
+        uint32_t next_free;
+        uint32_t waited_us; /* while it is open: see hti_queued_call */
+    };
     uint32_t grace_ms; /* see ht_layer_msg */
+    /* The caller behind a layer waits this long after hti_answer_due(). */
+    uint16_t margin_ms;
     bool open;
     bool detached;                /* Its handler has called ht_call_detach(). */
     struct hti_deadline deadline; /* armed by hti_answer_keep() */

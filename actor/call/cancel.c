@@ -127,6 +127,12 @@ bool hti_origin_waits(ht_node *node, const struct hti_origin *origin)
     return origin->lasting || hti_flight_pending(node, origin->tag) != NULL;
 }
 
+bool hti_origin_has_cancelled(ht_node *node, const struct hti_origin *origin)
+{
+    return origin->node != 0 ? was_cancelled(node, origin->node, origin->tag)
+                             : !hti_origin_waits(node, origin);
+}
+
 /* ---- telling the actor -------------------------------------------------- */
 
 static void unref(struct hti_cancel_record *i)

@@ -38,6 +38,8 @@ void hti_cancel_records_free(ht_node *node);
 /* Returns whether the caller still waits.  It does not if the call was
  * cancelled, or if the caller or its link has ended. */
 bool hti_origin_waits(ht_node *node, const struct hti_origin *origin);
+/* Returns the opposite, but ignores the link.  So the call need not be open. */
+bool hti_origin_has_cancelled(ht_node *node, const struct hti_origin *origin);
 /* Works like hti_origin_waits() for a call of ht_layer_handle(), which need not
  * be open. */
 bool hti_layer_waits(const ht_node *node, uint64_t pid, uint64_t tag);

@@ -8,6 +8,7 @@
 
 #include "actor/call/cancel.h"
 #include "actor/registry/notes.h"
+#include "base/data/table.h"
 
 /* Further names share the counter of the actors that have none. */
 #define NAMES_MAX     64
@@ -24,35 +25,183 @@ struct hti_shed_counter {
     char name[];
 };
 
-bool hti_shed_refuses(ht_actor *a,
-                      struct hti_overload **queue,
-                      const struct hti_msg_call *call,
-                      uint64_t now_ns)
+/* ---- judging ------------------------------------------------------------ */
+
+/* Returns what the actor has in common with its siblings.  That is the type of
+ * an entity, and otherwise the functions, because a behaviour may be a copy.
+ * Attached threads have one behaviour, but run any code. */
+static uint64_t code_of(const ht_actor *a)
 {
-    if (!hti_shed_applies(a, call) ||
-        (queue == NULL && hti_inbox_allocate(a) == NULL)) {
+    const struct hti_inbox *in = hti_inbox_of(a);
+    const ht_behavior *b = a->behavior;
+    const uintptr_t parts[] = {(uintptr_t)b->init, (uintptr_t)b->handle,
+                               (uintptr_t)b->handle_batch,
+                               (uintptr_t)b->service};
+
+    if (in != NULL && in->attachment != NULL) {
+        return 0;
+    }
+    return a->layer != NULL && a->label != NULL
+               ? hti_hash_alike(a->label, strcspn(a->label, "/"), 0)
+               : hti_hash_alike(parts, sizeof(parts), 0);
+}
+
+static struct hti_overload *state_of(const ht_actor *a)
+{
+    return hti_inbox_of(a) != NULL ? hti_inbox_of(a)->overload : NULL;
+}
+
+static void set_state(ht_actor *a, struct hti_overload *state)
+{
+    struct hti_inbox *in =
+        state != NULL ? hti_inbox_allocate(a) : hti_inbox_of(a);
+
+    if (in != NULL) {
+        in->overload = state;
+    } else {
+        free(state);
+    }
+}
+
+struct hti_queued_call hti_shed_describe(const ht_actor *a,
+                                         const struct hti_msg_call *call)
+{
+    const struct hti_origin *origin = &call->origin;
+    bool may_refuse = origin->timeout_ms != HTI_SHED_ADMITTED &&
+                      !origin->endless && (a->flags & HTI_ACTOR_SYSTEM) == 0;
+
+    return (struct hti_queued_call){
+        .deadline_ns = call->deadline_ns,
+        .caller = hti_overload_caller(origin->caller.node, origin->caller.pid),
+        .queue = a->index,
+        .timeout_ms = may_refuse ? origin->timeout_ms : 0,
+        .is_cancelled = !hti_origin_waits(a->node, origin)};
+}
+
+static struct hti_queued_call describe_open(const ht_actor *a,
+                                            const struct hti_answer *answer)
+{
+    const struct hti_msg_call call = {
+        .origin = answer->origin,
+        .deadline_ns =
+            hti_answer_due(answer) + (uint64_t)answer->margin_ms * 1000000};
+
+    return hti_shed_describe(a, &call);
+}
+
+enum hti_verdict hti_shed_judge(ht_actor *a,
+                                const struct hti_msg_call *call,
+                                uint64_t now_ns,
+                                uint32_t *ret_waited_us)
+{
+    struct hti_queued_call queued = hti_shed_describe(a, call);
+    struct hti_overload *own = state_of(a);
+    enum hti_verdict verdict =
+        hti_siblings_judge(a->node, code_of(a), &own, &queued, now_ns);
+    bool is_of_pool = call->origin.timeout_ms == HTI_SHED_ADMITTED &&
+                      !hti_is_of_layer(&call->origin);
+
+    set_state(a, own);
+    *ret_waited_us = is_of_pool ? 1 : queued.waited_us;
+    return verdict;
+}
+
+void hti_shed_ended(ht_actor *a, const struct hti_answer *answer)
+{
+    struct hti_queued_call queued = describe_open(a, answer);
+    struct hti_overload *own = state_of(a);
+
+    /* A cancel is the usual end of a stream. */
+    queued.is_cancelled = queued.is_cancelled && answer->origin.demand == 0;
+    queued.waited_us = answer->waited_us;
+    if (queued.timeout_ms != 0) {
+        hti_siblings_ended(a->node, code_of(a), &own, &queued,
+                           hti_recent(a->node));
+        set_state(a, own);
+    } else if (queued.is_cancelled && hti_inbox_allocate(a) != NULL) {
+        hti_inbox_of(a)->was_hung_up = true;
+    }
+}
+
+bool hti_shed_take_hang_up(ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+
+    if (in == NULL || !in->was_hung_up) {
         return false;
     }
-    if (hti_overload_judge_lazily(
-            queue != NULL ? queue : &hti_inbox_of(a)->overload,
-            (struct hti_queued_call){call->deadline_ns, call->origin.timeout_ms,
-                                     !hti_origin_waits(a->node, &call->origin)},
-            now_ns) != HTI_VERDICT_REFUSE) {
-        return false;
-    }
-    hti_shed_count(a);
+    in->was_hung_up = false;
     return true;
+}
+
+/* The code differs from that of the mailbox, which would otherwise refuse the
+ * calls too. */
+struct hti_passed_call hti_shed_pass(ht_actor *a, ht_call call)
+{
+    struct hti_answer *answer = hti_answer_find(a, call);
+
+    if (answer == NULL || answer->origin.timeout_ms == 0 ||
+        answer->deadline_ns == UINT64_MAX) {
+        return (struct hti_passed_call){0};
+    }
+    answer->waited_us = 0;
+    return (struct hti_passed_call){describe_open(a, answer), answer->origin,
+                                    (uintptr_t)a->behavior->service};
+}
+
+void hti_shed_answer(ht_actor *a, ht_call call)
+{
+    const struct hti_answer *answer = hti_answer_find(a, call);
+    ht_reply reply = {.err = HT_EOVERLOAD, .reason = HTI_OVERLOAD_TEXT};
+
+    if (answer == NULL) {
+        return;
+    }
+    if (hti_is_of_layer(&answer->origin)) {
+        reply.err = HT_EBUSY;
+    } else if (hti_now(a->node) >= answer->deadline_ns) {
+        reply = (ht_reply){.err = hti_expired(&answer->origin), .reason = ""};
+    } else if (!hti_origin_waits(a->node, &answer->origin)) {
+        reply = (ht_reply){.err = HT_ECANCELLED, .reason = ""};
+    } else {
+        hti_shed_count(a);
+    }
+    hti_answer_with(a, call, &reply);
+}
+
+uint32_t ht_call_waited_ms(const ht_actor *self, ht_call call)
+{
+    const struct hti_answer *answer =
+        hti_is_current(self) ? hti_answer_find(self, call) : NULL;
+    uint32_t stamp = answer != NULL ? answer->origin.timeout_ms : 0;
+    uint64_t now_ns, queued_ns;
+
+    if (stamp == 0 || stamp == HTI_SHED_ADMITTED ||
+        hti_is_of_layer(&answer->origin)) {
+        return 0;
+    }
+    /* A shared reading of the clock might be older than the stamp. */
+    now_ns = hti_now(self->node);
+    if (answer->deadline_ns == UINT64_MAX) {
+        return (hti_shed_arrival(now_ns) + HTI_SHED_MS_MAX - stamp) %
+               HTI_SHED_MS_MAX;
+    }
+    queued_ns = answer->deadline_ns - (uint64_t)stamp * 1000000;
+    return now_ns > queued_ns ? (uint32_t)((now_ns - queued_ns) / 1000000) : 0;
 }
 
 void hti_shed_end(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_of(a);
 
-    if (in != NULL && in->overload != NULL) {
+    if (in != NULL) {
         free(in->overload);
         in->overload = NULL;
+        in->was_hung_up = false;
     }
 }
+
+/* ---- reporting ---------------------------------------------------------- */
 
 /* Returns the counter of a name, or NULL without memory.  (lock) */
 static struct hti_shed_counter *counter_of(ht_node *node, const char *name)
@@ -156,6 +305,7 @@ ht_err hti_shed_show(ht_node *node)
 
 void hti_shed_free(ht_node *node)
 {
+    hti_siblings_free(node);
     for (struct hti_shed_counter *c = node->shed, *next; c != NULL; c = next) {
         next = c->next;
         free(c);

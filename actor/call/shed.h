@@ -10,48 +10,71 @@
 #ifndef HTI_ACTOR_CALL_SHED_H
 #define HTI_ACTOR_CALL_SHED_H
 
+#include "actor/call/call.h"
+#include "actor/call/siblings.h"
 #include "actor/mailbox/inbox.h"
-#include "base/data/overload.h"
 
 /* hti_origin.timeout_ms holds about 35 minutes.  A call that has more time is
  * never refused. */
-#define HTI_SHED_MS_MAX ((1u << 21) - 1)
+#define HTI_SHED_MS_MAX ((1u << 21) - 2)
+/* In that field: a pool or a layer has decided that the call is not refused. */
+#define HTI_SHED_ADMITTED ((1u << 21) - 1)
 
 /* Notes the time that a call has left when it enters a mailbox. */
 static inline void hti_shed_stamp(struct hti_msg_call *call, uint32_t left_ms)
 {
     call->origin.timeout_ms =
-        (left_ms <= HTI_SHED_MS_MAX ? left_ms : 0) & HTI_SHED_MS_MAX;
+        (left_ms <= HTI_SHED_MS_MAX ? left_ms : 0) & HTI_SHED_ADMITTED;
 }
 
-/* Returns whether the rule may refuse a call to the actor. */
-static inline bool hti_shed_applies(const ht_actor *actor,
-                                    const struct hti_msg_call *call)
+/* A remote call without a deadline is stamped with this instead, for
+ * ht_call_waited_ms().  It is the clock in milliseconds, which wraps around. */
+static inline uint32_t hti_shed_arrival(uint64_t now_ns)
 {
-    return call->origin.timeout_ms != 0 && !call->origin.endless &&
-           (actor->flags & HTI_ACTOR_SYSTEM) == 0;
+    return (uint32_t)(now_ns / 1000000 % HTI_SHED_MS_MAX) + 1;
 }
 
-/* Returns whether a call with a deadline, which has just left the mailbox, may
- * have expired or may be refused. */
+/* Returns whether a call with a deadline, whose handler would start now, needs
+ * hti_shed_judge(). */
 static inline bool hti_shed_is_due(const ht_actor *actor,
                                    const struct hti_msg_call *call,
                                    uint64_t now_ns)
 {
     const struct hti_inbox *in = hti_inbox_of(actor);
 
-    return hti_overload_is_old(call->deadline_ns, call->origin.timeout_ms,
-                               now_ns) ||
-           (in != NULL && in->overload != NULL);
+    return !hti_overload_is_fresh(call->deadline_ns, call->origin.timeout_ms,
+                                  now_ns) ||
+           (in != NULL && in->overload != NULL) ||
+           hti_siblings_may_refuse(actor->node, now_ns);
 }
 
-/* Judges the first call of a queue of the actor, or of its mailbox if queue is
- * NULL.  If the result is true, the call was counted, and the caller must
- * answer it with HT_EOVERLOAD and HTI_OVERLOAD_TEXT. */
-bool hti_shed_refuses(ht_actor *actor,
-                      struct hti_overload **queue,
-                      const struct hti_msg_call *call,
-                      uint64_t now_ns);
+/* Describes a call to the actor for the rule. */
+struct hti_queued_call hti_shed_describe(const ht_actor *actor,
+                                         const struct hti_msg_call *call);
+/* Judges a call whose handler would start now.  If the call is then opened,
+ * *ret_waited_us belongs into its hti_answer. */
+enum hti_verdict hti_shed_judge(ht_actor *actor,
+                                const struct hti_msg_call *call,
+                                uint64_t now_ns,
+                                uint32_t *ret_waited_us);
+/* Takes the end of a call that has waited as evidence, before its answer is
+ * sent. */
+void hti_shed_ended(ht_actor *actor, const struct hti_answer *answer);
+/* Returns and forgets whether a worker has found that the caller of a call with
+ * HTI_SHED_ADMITTED was gone in the end. */
+bool hti_shed_take_hang_up(ht_actor *worker);
+
+/* An open call that goes on waiting in a queue behind the handler. */
+struct hti_passed_call {
+    struct hti_queued_call queued; /* deadline_ns is 0 if it must start */
+    struct hti_origin origin;      /* holds no reference to its link */
+    uint64_t code;                 /* for siblings.h */
+};
+/* Leaves it to that queue to judge the call, and to report its end. */
+struct hti_passed_call hti_shed_pass(ht_actor *actor, ht_call call);
+/* Answers a passed call that was refused or skipped. */
+void hti_shed_answer(ht_actor *actor, ht_call call);
+
 /* Counts and logs a call that the actor has refused. */
 void hti_shed_count(ht_actor *actor);
 /* Frees the state of the mailbox of an actor that ends. */

@@ -207,6 +207,8 @@ HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
     if (timeout_ms != HT_INFINITE) {
         call.deadline_ns = hti_deadline_after(hti_recent(node), timeout_ms);
         hti_shed_stamp(&call, timeout_ms);
+    } else if (origin->endless) {
+        hti_shed_stamp(&call, hti_shed_arrival(hti_recent(node)));
     }
     if (node->spans.on && view->trace == NULL) {
         adopted = *view;

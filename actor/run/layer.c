@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "actor/call/cancel.h"
+#include "actor/call/shed.h"
 #include "actor/event/timer.h"
 #include "actor/inspect/serve.h"
 #include "actor/mailbox/inbox.h"
@@ -59,22 +60,56 @@ ht_layer *ht_layer_of(const ht_actor *self)
     return hti_is_current(self) ? self->layer : NULL;
 }
 
-static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
+/* The call stays open for the layer's whole timeout, but its handler is told of
+ * no more time than the caller has. */
+static void limit_to_caller(struct hti_answer *answer,
+                            uint64_t deadline_ns,
+                            uint32_t waited_us)
 {
-    const struct hti_msg_call call = {
-        .origin = {.caller = m->from,
-                   .link = self->layer,
-                   .to = self->self_pid,
-                   .tag = m->tag,
-                   .term = hti_is_term(m->args)},
-        .deadline_ns = hti_deadline(self->node, m->timeout_ms)};
-    ht_err err = hti_answer_open(self, &call, ret);
+    uint64_t margin_ms;
 
-    if (err == HT_OK && m->timeout_ms != HT_INFINITE &&
-        m->grace_ms <= m->timeout_ms) {
-        hti_answer_find(self, *ret)->grace_ms = m->grace_ms;
+    if (hti_answer_due(answer) > deadline_ns) {
+        answer->grace_ms =
+            (uint32_t)((answer->deadline_ns - deadline_ns) / 1000000);
+    } else {
+        margin_ms = (deadline_ns - hti_answer_due(answer) + 999999) / 1000000;
+        answer->margin_ms =
+            (uint16_t)(margin_ms < UINT16_MAX ? margin_ms : UINT16_MAX);
     }
-    return err;
+    answer->waited_us = waited_us;
+}
+
+/* call has the deadline of the caller behind the layer, or 0. */
+static ht_err open_call(ht_actor *self,
+                        const ht_layer_msg *m,
+                        struct hti_msg_call *call,
+                        ht_call *ret)
+{
+    uint64_t now_ns = hti_now(self->node), deadline_ns = call->deadline_ns;
+    uint32_t waited_us = 0;
+    bool is_shed =
+        deadline_ns != 0 && hti_shed_is_due(self, call, now_ns) &&
+        hti_shed_judge(self, call, now_ns, &waited_us) != HTI_VERDICT_START;
+    struct hti_answer *answer;
+    ht_err err;
+
+    if (!hti_layer_waits(self->node, self->self_pid, m->tag)) {
+        return HT_ECANCELLED;
+    }
+    if (is_shed || m->cast) {
+        return is_shed ? HT_EBUSY : HT_OK;
+    }
+    call->deadline_ns = hti_deadline_after(now_ns, m->timeout_ms);
+    err = hti_answer_open(self, call, ret);
+    if (err != HT_OK || m->timeout_ms == HT_INFINITE) {
+        return err;
+    }
+    answer = hti_answer_find(self, *ret);
+    answer->grace_ms = m->grace_ms <= m->timeout_ms ? m->grace_ms : 0;
+    if (deadline_ns != 0) {
+        limit_to_caller(answer, deadline_ns, waited_us);
+    }
+    return HT_OK;
 }
 
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
@@ -98,7 +133,10 @@ static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
     return err;
 }
 
-static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
+static ht_err deliver(ht_actor *self,
+                      const ht_layer_msg *msg,
+                      struct hti_msg_call *queued,
+                      ht_bytes user)
 {
     const ht_msg inner = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
                           .from = msg->from,
@@ -111,9 +149,9 @@ static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
     if (ht_layer_of(self) == NULL) {
         return HT_EINVAL;
     }
-    err = !hti_layer_waits(self->node, self->self_pid, msg->tag) ? HT_ECANCELLED
-          : msg->cast                                            ? HT_OK
-                      : open_call(self, msg, &call);
+    queued->origin.link = self->layer;
+    queued->origin.to = self->self_pid;
+    err = open_call(self, msg, queued, &call);
     if (err == HT_ECANCELLED) {
         atomic_fetch_add(&self->node->calls_skipped, 1);
     } else if (err == HT_OK) {
@@ -133,8 +171,10 @@ static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
         }
     }
     if (call.id == 0) {
-        self->layer->answered(self, msg->tag,
-                              &(ht_reply){.err = err, .reason = ""});
+        self->layer->answered(
+            self, msg->tag,
+            &(ht_reply){.err = err,
+                        .reason = err == HT_EBUSY ? HTI_OVERLOAD_TEXT : ""});
     } else if (err != HT_OK) {
         (void)ht_reply_error(self, call, err, "");
     } else {
@@ -145,17 +185,35 @@ static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
 }
 
 /* The message takes the thread's user, or the handler would send for it. */
-ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
+ht_err ht_layer_handle_queued(ht_actor *self,
+                              const ht_layer_msg *msg,
+                              uint64_t deadline_ms,
+                              uint32_t timeout_ms)
 {
+    struct hti_msg_call queued = {.origin = {.caller = msg->from,
+                                             .tag = msg->tag,
+                                             .term = hti_is_term(msg->args)}};
     ht_bytes user = hti_thread.user;
     ht_err err;
 
+    if (deadline_ms != 0 && deadline_ms < UINT64_MAX / 1000000) {
+        queued.deadline_ns = deadline_ms * 1000000;
+        hti_shed_stamp(&queued, timeout_ms);
+        if (queued.origin.timeout_ms == 0) {
+            queued.origin.timeout_ms = HTI_SHED_ADMITTED;
+        }
+    }
     hti_thread.user = (ht_bytes){0};
-    err = deliver(self, msg, user);
+    err = deliver(self, msg, &queued, user);
     if (!hti_is_vouching(user)) {
         free((void *)(uintptr_t)user.data);
     }
     return err;
+}
+
+ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
+{
+    return ht_layer_handle_queued(self, msg, 0, 0);
 }
 
 /* The message of ht_layer_handle() is in no mailbox, so its item is free to

@@ -409,42 +409,55 @@ ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
     return HT_OK;
 }
 
-/* Returns the error for a call that has waited too long, or HT_OK. */
-static HTI_RARE ht_err judge_wait(ht_actor *a,
-                                  const struct hti_msg_call *call,
-                                  uint64_t now_ns)
+/* The next three functions open a call, or return the error to answer with. */
+static inline ht_err
+open_if_wanted(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
 {
-    if (hti_shed_refuses(a, NULL, call, now_ns)) {
-        return HT_EOVERLOAD;
-    }
-    if (call->deadline_ns <= now_ns) {
-        atomic_fetch_add(&a->node->calls_skipped, 1);
-        return hti_expired(&call->origin);
-    }
-    return HT_OK;
-}
-
-/* HT_OK: the call is to be handled; else the error to answer with. */
-static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
-{
-    if (call->deadline_ns != UINT64_MAX) {
-        /* Read the clock: handlers of this turn may have taken long. */
-        uint64_t now_ns = hti_recent(a->node);
-        ht_err err = HTI_SELDOM(hti_shed_is_due(a, call, now_ns))
-                         ? judge_wait(a, call, now_ns)
-                         : HT_OK;
-
-        if (err != HT_OK) {
-            return err;
-        }
-    }
     /* An actor may give a lease or a name back to the store, and end. */
     if (!hti_origin_waits(a->node, &call->origin) &&
         (call->origin.node != 0 || (a->flags & HTI_ACTOR_SYSTEM) == 0)) {
         atomic_fetch_add(&a->node->calls_skipped, 1);
         return HT_ECANCELLED;
     }
-    return HT_OK;
+    return hti_answer_open(a, call, ret_call);
+}
+
+/* HT_EBUSY stands for a refusal in overload. */
+static HTI_RARE ht_err open_if_admitted(ht_actor *a,
+                                        const struct hti_msg_call *call,
+                                        uint64_t now_ns,
+                                        ht_call *ret_call)
+{
+    uint32_t waited_us;
+    ht_err err;
+
+    if (hti_shed_judge(a, call, now_ns, &waited_us) == HTI_VERDICT_REFUSE) {
+        hti_shed_count(a);
+        return HT_EBUSY;
+    }
+    if (call->deadline_ns <= now_ns) {
+        atomic_fetch_add(&a->node->calls_skipped, 1);
+        return hti_expired(&call->origin);
+    }
+    err = open_if_wanted(a, call, ret_call);
+    if (err == HT_OK) {
+        hti_answer_find(a, *ret_call)->waited_us = waited_us;
+    }
+    return err;
+}
+
+static inline ht_err
+open_in_time(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
+{
+    if (call->deadline_ns != UINT64_MAX) {
+        /* Read the clock: handlers of this turn may have taken long. */
+        uint64_t now_ns = hti_recent(a->node);
+
+        if (HTI_SELDOM(hti_shed_is_due(a, call, now_ns))) {
+            return open_if_admitted(a, call, now_ns, ret_call);
+        }
+    }
+    return open_if_wanted(a, call, ret_call);
 }
 
 bool hti_msg_has_ended(ht_actor *a, const ht_msg *copy)
@@ -470,16 +483,11 @@ static inline bool open_call(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
         ret_call->id = msg->call->origin.tag;
         return !hti_msg_has_ended(a, msg);
     }
-    err = is_late(a, msg->call);
+    err = open_in_time(a, msg->call, ret_call);
     if (err != HT_OK) {
-        hti_origin_answer(a->node, &msg->call->origin, err,
-                          err == HT_EOVERLOAD ? HTI_OVERLOAD_TEXT : "",
-                          (ht_bytes){0});
-        return false;
-    }
-    err = hti_answer_open(a, msg->call, ret_call);
-    if (err != HT_OK) {
-        hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
+        hti_origin_answer(
+            a->node, &msg->call->origin, err == HT_EBUSY ? HT_EOVERLOAD : err,
+            err == HT_EBUSY ? HTI_OVERLOAD_TEXT : "", (ht_bytes){0});
     }
     return err == HT_OK;
 }

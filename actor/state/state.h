@@ -75,6 +75,7 @@ struct hti_blocking_pool;
 struct hti_probes;
 struct hti_relation;
 struct hti_shed_counter;
+struct hti_siblings;
 struct hti_spawn_wait;
 struct hti_stand_ins;
 struct hti_peer_state;
@@ -552,6 +553,7 @@ struct ht_node {
     /* The latest result of has_untried() in bit 0, and above that the time
      * until which it may be used: see supervise/deputy.c. */
     _Atomic uint64_t untried;
+    _Atomic uint64_t siblings_refuse_until_ns; /* see call/siblings.h */
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */
@@ -607,6 +609,8 @@ struct ht_node {
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
     _Atomic(struct hti_shed_counter *) shed; /* see call/shed.c */
     _Atomic uint64_t shed_ns; /* when a call was last refused; 0: never */
+    _Atomic(struct hti_siblings *) siblings; /* see call/siblings.c */
+    struct hti_spin siblings_lock;
 
     _Atomic uint64_t dropped, wakes;
     _Atomic uint64_t pooled; /* messages that wait in worker pools */

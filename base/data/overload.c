@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* overload.c - decides which calls an overloaded queue refuses (overload.h).
  *
- * The evidence of overload is a *loss*: an old call is started, its time is
- * over when the next call is taken, and that call is no better off.
+ * The evidence of overload is a *loss*: a call is started after a long wait,
+ * and its caller times out or hangs up before the answer.
  *
  * Expired calls alone prove nothing, because one slow callback or one impatient
  * caller causes any number of them.  Losses recur only while calls arrive
@@ -11,132 +11,350 @@
 
 #include <stdlib.h>
 
-/* A queue is overloaded after this many losses, if they have gone on for this
- * share of their timeout. */
-#define LOSSES         8
-#define INTERVAL_SHARE 16
-/* A queue is short if a call waits for less than this share of a timeout. */
+/* A queue is overloaded after losses in this many bursts.  Calls are one burst
+ * if they have arrived within this share of the patience. */
+#define LOSSES      8
+#define BURST_SHARE 112
+#define LOSS_WEIGHT 8
+#define FULL_WEIGHT (LOSSES * LOSS_WEIGHT)
+/* A shared state needs the losses, and later the refusals, of this many queues.
+ * Fewer queues have enough evidence of their own. */
+#define QUEUES 8
+/* A call may wait for half of the patience at first.  Each time that calls are
+ * still lost, that limit is divided by the step. */
+#define FIRST_SHARE 2
+#define SHARE_STEP  4
+#define LAST_SHARE  32
+/* A queue is short if a call waits for less than this share of the patience. */
 #define SHORT_SHARE 8
-/* A queue is empty if a call waits for less than this share of a timeout. */
-#define EMPTY_SHARE 64
 /* Calls that have crossed a link or a proxy have a little less time than their
  * neighbours.  So timeouts that differ by this share count as equal. */
 #define EQUAL_SHARE 8
 /* The cancel of a remote caller that has timed out may arrive a little before
- * the deadline.  So a cancel in this last share of a timeout counts as one.  It
- * is less than the interval, or cancels could make one burst an overload. */
+ * the deadline.  So a cancel in this last share of a timeout counts as one. */
 #define CANCEL_SHARE 32
-/* A handler has given up at its deadline if the next call is taken within this
- * share of a timeout after it. */
-#define GIVE_UP_SHARE 64
+/* Siblings may wait for something that no refusal shortens, such as the loading
+ * of entities.  So a shared state needs new losses after so many timeouts. */
+#define SHARED_TIMEOUTS 64
 
 static uint64_t ns_of(uint32_t ms)
 {
     return (uint64_t)ms * 1000000;
 }
 
-static bool is_refused_timeout(const struct hti_overload *q, uint32_t ms)
+static uint64_t min(uint64_t a, uint64_t b)
 {
-    return ms <= (uint64_t)q->refused_ms + q->refused_ms / EQUAL_SHARE;
+    return a < b ? a : b;
 }
 
-/* Ends the refusals once the queue is short, or has made no room for a timeout.
- * A strict queue is always short, and one of its handlers may take most of a
- * timeout, so it is calm only after two, or if it is empty after half of one.
- * Losses count only while they follow each other, and the queue stays long. */
-static void recover(struct hti_overload *q, uint64_t waited_ns, uint64_t now_ns)
+static uint64_t since(uint64_t then_ns, uint64_t now_ns)
 {
-    uint64_t timeout_ns = ns_of(q->refused_ms);
-    uint64_t patience_ns =
-        waited_ns < timeout_ns / EMPTY_SHARE ? timeout_ns / 2 : 2 * timeout_ns;
-    bool is_calm = q->is_strict ? now_ns >= q->refused_ns + patience_ns
-                                : now_ns >= q->refused_ns + timeout_ns ||
-                                      waited_ns < timeout_ns / SHORT_SHARE;
+    return now_ns - min(then_ns, now_ns);
+}
 
-    if (q->refused_ms != 0 && is_calm) {
-        *q = (struct hti_overload){0};
-    } else if (now_ns > q->last_lost_ns + 2 * ns_of(q->lost_ms) ||
-               (q->refused_ms == 0 && waited_ns < ns_of(q->lost_ms) / 2)) {
-        q->losses = 0;
+static uint64_t queued_at(const struct hti_queued_call *call)
+{
+    return since(ns_of(call->timeout_ms), call->deadline_ns);
+}
+
+static bool is_whole_timeout(uint64_t ns, uint32_t timeout_ms)
+{
+    return ns >= ns_of(timeout_ms) - ns_of(timeout_ms) / CANCEL_SHARE;
+}
+
+/* Adds the call's queue to a set, and returns whether that has enough. */
+static bool add_queue(uint64_t *queues, const struct hti_queued_call *call)
+{
+    *queues |=
+        UINT64_C(1) << (call->queue * UINT64_C(0x9e3779b97f4a7c15) >> 58);
+    return __builtin_popcountll(*queues) >= QUEUES;
+}
+
+static bool
+covers(const struct hti_overload_scope *s, uint32_t timeout_ms, uint64_t caller)
+{
+    return timeout_ms <=
+               (uint64_t)s->timeout_ms + s->timeout_ms / EQUAL_SHARE &&
+           (s->caller == 0 || s->caller == caller);
+}
+
+/* Returns how long the call may wait, or UINT64_MAX. */
+static uint64_t limit_of(const struct hti_shedding *r,
+                         const struct hti_queued_call *call)
+{
+    return covers(&r->scope, call->timeout_ms, call->caller)
+               ? min(ns_of(call->timeout_ms), r->scope.patience_ns) / r->share
+               : UINT64_MAX;
+}
+
+static bool allocate(struct hti_overload **own)
+{
+    return *own != NULL || (*own = calloc(1, sizeof(**own))) != NULL;
+}
+
+/* ---- evidence ----------------------------------------------------------- */
+
+/* Begins to refuse the calls that are being lost, or lowers their limit. */
+static void tighten(struct hti_overload *q, uint64_t ran_ns, uint64_t now_ns)
+{
+    const struct hti_shedding *r = &q->refusals;
+    struct hti_overload_scope scope = q->losses.scope;
+    unsigned share = ran_ns > scope.patience_ns / FIRST_SHARE
+                         ? FIRST_SHARE * SHARE_STEP
+                         : FIRST_SHARE;
+
+    if (covers(&r->scope, scope.timeout_ms, scope.caller)) {
+        scope = r->scope;
+        share = r->share < LAST_SHARE ? r->share * SHARE_STEP : LAST_SHARE;
+    } else if (r->scope.caller != 0 && r->scope.caller != scope.caller) {
+        scope.caller = 0;
     }
+    *q = (struct hti_overload){.refusals = {.scope = scope,
+                                            .share = share,
+                                            .began_ns = now_ns,
+                                            .last_ns = now_ns,
+                                            .spread_ns = now_ns,
+                                            .wave_ns = now_ns}};
 }
 
-/* Counts a loss if the call that was started last has no time left at at_ns. */
-static void count_loss(struct hti_overload *q, uint64_t at_ns, uint64_t now_ns)
+/* The scope of several losses is the one that refuses least, except that two
+ * callers stand for all. */
+static void merge(struct hti_overload_scope *all, struct hti_overload_scope one)
 {
-    if (q->started.timeout_ms == 0 || at_ns < q->started.deadline_ns) {
+    all->timeout_ms = (uint32_t)min(all->timeout_ms, one.timeout_ms);
+    all->patience_ns = min(
+        one.patience_ns > all->patience_ns ? one.patience_ns : all->patience_ns,
+        ns_of(all->timeout_ms));
+    all->caller = all->caller == one.caller ? one.caller : 0;
+}
+
+static void count_loss(struct hti_overload *q,
+                       bool is_shared,
+                       const struct hti_queued_call *call,
+                       uint64_t now_ns)
+{
+    struct hti_losses *l = &q->losses;
+    struct hti_overload_scope scope = {ns_of(call->timeout_ms), 0,
+                                       call->timeout_ms};
+    uint64_t waited_ns = (uint64_t)call->waited_us * 1000;
+    uint64_t age_ns = since(queued_at(call), now_ns);
+    uint64_t limit_ns = limit_of(&q->refusals, call);
+    uint64_t long_ns = scope.patience_ns / FIRST_SHARE;
+
+    /* The caller has hung up at some time between the start and now. */
+    if (call->is_cancelled && !is_whole_timeout(age_ns, call->timeout_ms)) {
+        scope.patience_ns = min(age_ns, 2 * waited_ns);
+        scope.caller = call->caller;
+        long_ns = age_ns / SHORT_SHARE;
+    }
+    /* A call counts only if the next limit would have refused it, and the
+     * present one would not. */
+    if (waited_ns <= min(long_ns, limit_ns / SHARE_STEP) ||
+        waited_ns > limit_ns) {
         return;
     }
-    if (q->losses == 0) {
-        q->first_lost_ns = now_ns;
+    if (l->weight == 0) {
+        *l = (struct hti_losses){.scope = scope};
     }
-    if (q->losses == 0 || q->started.timeout_ms < q->lost_ms) {
-        q->lost_ms = q->started.timeout_ms;
+    merge(&l->scope, scope);
+    if (queued_at(call) >= l->burst_ns + l->scope.patience_ns / BURST_SHARE) {
+        l->burst_ns = queued_at(call);
+        l->bursts++;
     }
-    q->started.timeout_ms = 0;
-    q->last_lost_ns = now_ns;
-    if (q->losses < LOSSES) {
-        q->losses++;
-    }
-    if (q->losses == LOSSES &&
-        now_ns >= q->first_lost_ns + ns_of(q->lost_ms) / INTERVAL_SHARE) {
-        q->is_strict = is_refused_timeout(q, q->lost_ms);
-        q->refused_ms = q->is_strict ? q->refused_ms : q->lost_ms;
-        q->refused_ns = now_ns;
-        q->losses = 0;
+    l->last_ns = now_ns;
+    /* A queue that shrinks by itself needs no help. */
+    l->weight += call->waited_us >= l->waited_us ? LOSS_WEIGHT : 0;
+    l->weight = l->weight < FULL_WEIGHT ? l->weight : FULL_WEIGHT;
+    l->waited_us = call->waited_us;
+    if ((!is_shared || add_queue(&l->queues, call)) &&
+        l->weight == FULL_WEIGHT && l->bursts >= LOSSES) {
+        tighten(q, since(waited_ns, age_ns), now_ns);
     }
 }
 
-enum hti_verdict hti_overload_judge(struct hti_overload *q,
-                                    struct hti_queued_call call,
+/* A healthy queue loses calls too, to hasty callers and to long polls.  So an
+ * answer outweighs two losses, unless the queue also overflows. */
+static void count_answer(struct hti_losses *l,
+                         bool is_shared,
+                         const struct hti_queued_call *call)
+{
+    unsigned weight = 2 * LOSS_WEIGHT;
+
+    if (l->overflows &&
+        is_whole_timeout(l->scope.patience_ns, l->scope.timeout_ms)) {
+        weight = is_shared ||
+                 call->waited_us <= l->scope.patience_ns / 1000 / FIRST_SHARE;
+    }
+    l->weight -= (unsigned)min(weight, l->weight);
+}
+
+void hti_overload_ended(struct hti_overload **own,
+                        struct hti_overload *shared,
+                        const struct hti_queued_call *call,
+                        uint64_t now_ns)
+{
+    bool is_lost = hti_overload_is_lost(call, now_ns);
+
+    if (is_lost && allocate(own)) {
+        (*own)->exempt_until_ns = 0;
+        count_loss(*own, false, call, now_ns);
+    } else if (*own != NULL) {
+        count_answer(&(*own)->losses, false, call);
+    }
+    if (is_lost && shared != NULL) {
+        count_loss(shared, true, call, now_ns);
+    } else if (shared != NULL) {
+        count_answer(&shared->losses, true, call);
+    }
+}
+
+/* ---- recovery ----------------------------------------------------------- */
+
+/* Returns whether the queue has run dry for so long that it could have handled
+ * what it has refused.  Without this, bursts would keep a low limit in force.
+ */
+static bool
+had_time(struct hti_shedding *r, uint64_t queued_ns, uint64_t now_ns)
+{
+    uint64_t idle_ns = since(r->last_ns, queued_ns), needed_ns;
+
+    if (idle_ns < r->scope.patience_ns / SHORT_SHARE || r->refused == 0 ||
+        r->started < LOSSES) {
+        return false;
+    }
+    needed_ns = since(r->wave_ns, r->last_ns) / r->started * r->refused;
+    r->wave_ns = now_ns;
+    r->started = r->refused = 0;
+    return idle_ns > needed_ns;
+}
+
+/* One short wait ends the refusals of a single queue at the first limit.  It
+ * proves nothing among siblings, or if a lower limit keeps the queue short.  A
+ * handler may then take most of a timeout, so the pause must be longer too. */
+static bool is_calm(struct hti_shedding *r,
+                    bool is_shared,
+                    uint64_t queued_ns,
+                    uint64_t now_ns)
+{
+    uint64_t patience_ns = r->scope.patience_ns;
+
+    if (is_shared && (now_ns >= r->spread_ns + 2 * patience_ns ||
+                      now_ns >= r->began_ns + SHARED_TIMEOUTS * patience_ns)) {
+        return true;
+    }
+    if (r->share != FIRST_SHARE) {
+        return now_ns >= r->last_ns + 2 * patience_ns ||
+               queued_ns >= r->last_ns + patience_ns / 2 ||
+               had_time(r, queued_ns, now_ns);
+    }
+    return now_ns >= r->last_ns + patience_ns ||
+           (is_shared ? queued_ns >= r->last_ns &&
+                            now_ns >= r->last_ns + patience_ns / 2
+                      : since(queued_ns, now_ns) < patience_ns / SHORT_SHARE);
+}
+
+/* Losses count only while they follow each other, and the queue stays long. */
+static void recover(struct hti_overload *q,
+                    bool is_shared,
+                    uint64_t queued_ns,
+                    uint64_t now_ns)
+{
+    struct hti_losses *l = &q->losses;
+
+    if (hti_overload_refuses(q) &&
+        is_calm(&q->refusals, is_shared, queued_ns, now_ns)) {
+        q->refusals = (struct hti_shedding){0};
+        l->weight = 0;
+    } else if (now_ns > l->last_ns + 2 * l->scope.patience_ns ||
+               (!is_shared && !hti_overload_refuses(q) &&
+                since(queued_ns, now_ns) <
+                    l->scope.patience_ns / FIRST_SHARE)) {
+        l->weight = 0;
+    }
+}
+
+uint64_t hti_overload_expiry(const struct hti_overload *q)
+{
+    uint64_t losses_ns = q->losses.last_ns + 2 * q->losses.scope.patience_ns;
+    uint64_t refusals_ns =
+        q->refusals.last_ns + 2 * q->refusals.scope.patience_ns;
+
+    return q->losses.weight != 0 && losses_ns > refusals_ns ? losses_ns
+                                                            : refusals_ns;
+}
+
+void hti_overload_exempt(struct hti_overload **own, uint64_t deadline_ns)
+{
+    if (allocate(own) && (*own)->exempt_until_ns < deadline_ns) {
+        (*own)->exempt_until_ns = deadline_ns;
+    }
+}
+
+/* ---- verdicts ----------------------------------------------------------- */
+
+/* Shows a call to one state, and returns whether that refuses it. */
+static bool refuses(struct hti_overload *q,
+                    bool is_shared,
+                    const struct hti_queued_call *call,
+                    uint64_t now_ns)
+{
+    struct hti_shedding *r = &q->refusals;
+    uint64_t waited_ns = since(queued_at(call), now_ns);
+
+    recover(q, is_shared, queued_at(call), now_ns);
+    if (hti_overload_is_lost(call, now_ns)) {
+        q->losses.waited_us = 0;
+        q->losses.overflows |=
+            is_whole_timeout(waited_ns, q->losses.scope.timeout_ms);
+        return false;
+    }
+    if (waited_ns <= limit_of(r, call) ||
+        hti_overload_is_fresh(call->deadline_ns, call->timeout_ms, now_ns)) {
+        r->has_started = true;
+        r->started++;
+        return false;
+    }
+    /* If refusals lead to no start, casts fill the queue.  Refusing is then
+     * useless, and must not prolong itself. */
+    r->last_ns = r->has_started ? now_ns : r->last_ns;
+    r->has_started = false;
+    if (add_queue(&r->queues, call)) {
+        r->spread_ns = now_ns;
+        r->queues = 0;
+    }
+    r->refused++;
+    q->losses.overflows = true;
+    q->losses.waited_us = 0;
+    return true;
+}
+
+enum hti_verdict hti_overload_judge(struct hti_overload **own,
+                                    struct hti_overload *shared,
+                                    struct hti_queued_call *call,
                                     uint64_t now_ns)
 {
-    uint64_t timeout_ns = ns_of(call.timeout_ms);
-    uint64_t waited_ns = now_ns + timeout_ns > call.deadline_ns
-                             ? now_ns + timeout_ns - call.deadline_ns
-                             : 0;
+    struct hti_overload *q = *own;
+    bool may_refuse = call->timeout_ms != 0;
+    bool is_exempt = q != NULL && now_ns < q->exempt_until_ns;
 
-    recover(q, waited_ns, now_ns);
-    if (call.is_cancelled || now_ns >= call.deadline_ns) {
-        if (waited_ns >= timeout_ns - timeout_ns / CANCEL_SHARE) {
-            count_loss(q, call.deadline_ns, now_ns);
-        }
-        return HTI_VERDICT_SKIP;
-    }
-    if (q->refused_ms != 0 && is_refused_timeout(q, call.timeout_ms) &&
-        waited_ns > timeout_ns / (q->is_strict ? SHORT_SHARE : 2)) {
-        /* If refusals lead to no start, casts fill the queue.  Refusing is then
-         * useless, and must not prolong itself. */
-        q->refused_ns = q->has_started ? now_ns : q->refused_ns;
-        q->has_started = false;
-        count_loss(q, now_ns, now_ns);
+    call->waited_us = 0;
+    if (may_refuse && ((q != NULL && refuses(q, false, call, now_ns)) ||
+                       (shared != NULL && !is_exempt &&
+                        refuses(shared, true, call, now_ns)))) {
         return HTI_VERDICT_REFUSE;
     }
-    /* No call expires in the queue if handlers give up at their deadline. */
-    if (call.deadline_ns - now_ns <= q->started.left_ns &&
-        now_ns <= q->started.deadline_ns +
-                      ns_of(q->started.timeout_ms) / GIVE_UP_SHARE) {
-        count_loss(q, now_ns, now_ns);
+    if (q != NULL && q->losses.weight == 0 && !hti_overload_refuses(q) &&
+        !is_exempt) {
+        free(q);
+        *own = NULL;
     }
-    q->started = (struct hti_started_call){
-        call.deadline_ns, call.deadline_ns - now_ns,
-        q->refused_ms != 0 || waited_ns > timeout_ns / 2 ? call.timeout_ms : 0};
-    q->has_started = true;
+    if (hti_overload_is_lost(call, now_ns)) {
+        return HTI_VERDICT_SKIP;
+    }
+    if (may_refuse &&
+        !hti_overload_is_fresh(call->deadline_ns, call->timeout_ms, now_ns)) {
+        call->waited_us =
+            (uint32_t)min(since(queued_at(call), now_ns) / 1000, UINT32_MAX);
+    }
     return HTI_VERDICT_START;
-}
-
-enum hti_verdict hti_overload_judge_lazily(struct hti_overload **queue,
-                                           struct hti_queued_call call,
-                                           uint64_t now_ns)
-{
-    struct hti_overload q = *queue != NULL ? **queue : (struct hti_overload){0};
-    enum hti_verdict verdict = hti_overload_judge(&q, call, now_ns);
-
-    if (q.started.timeout_ms == 0 && q.losses == 0 && q.refused_ms == 0) {
-        free(*queue);
-        *queue = NULL;
-    } else if (*queue != NULL || (*queue = malloc(sizeof(q))) != NULL) {
-        **queue = q;
-    }
-    return verdict;
 }

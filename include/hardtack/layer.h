@@ -91,6 +91,26 @@ typedef struct ht_layer_msg {
 HT_API HT_MUSTUSE ht_err ht_layer_handle(ht_actor *self,
                                          const ht_layer_msg *msg);
 /**
+ * Works like ht_layer_handle() for a call that has waited in the library's own
+ * queue.  `deadline_ms` is the time of ht_now_ms() at which its caller gives
+ * up, or 0 for none.  `timeout_ms` is the time that the call had left when it
+ * was queued, or 0 if an overloaded actor must not refuse it.
+ *
+ * If the deadline has passed or the call is refused, the handler does not run,
+ * and ht_layer.answered gets HT_EBUSY.  Actors whose labels are equal up to the
+ * first '/' share their evidence of overload.
+ */
+HT_API HT_MUSTUSE ht_err ht_layer_handle_queued(ht_actor *self,
+                                                const ht_layer_msg *msg,
+                                                uint64_t deadline_ms,
+                                                uint32_t timeout_ms);
+/**
+ * Returns the time since an open call of self has entered its mailbox.  The
+ * result is 0 if that is not known, as for a local call without a deadline.  It
+ * begins at 0 again after about 35 minutes.
+ */
+HT_API uint32_t ht_call_waited_ms(const ht_actor *self, ht_call call);
+/**
  * Cancels a call that has been or will be passed to an actor with
  * ht_layer_handle().  `tag` is the call's id (ht_layer_msg.tag); never use that
  * id again afterwards.  Any thread may call this function, even while the

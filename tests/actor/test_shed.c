@@ -345,4 +345,174 @@ TEST(test_a_system_actor_refuses_nothing)
     CHECK(seen.refused == 0 && shed() == 0);
 }
 
+/* ---- siblings, later answers and callers that hang up ---------------------
+ */
+
+#define SIBLINGS 300
+
+static ht_ref siblings[SIBLINGS];
+static struct {
+    uint32_t targets, hops, in_time;
+    uint64_t from_ns, until_ns;
+} load;
+
+static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+struct later {
+    ht_call call;
+    uint32_t hops;
+};
+
+static ht_err hops_and_answers(ht_actor *self, void *letter)
+{
+    struct later *later = letter;
+
+    if (later->hops-- > 0) {
+        ht_letter_send(node, ht_self(self), later, hops_and_answers,
+                       ht_letter_free);
+        return HT_OK;
+    }
+    load.in_time += host.now_ns >= load.from_ns &&
+                    host.now_ns < load.until_ns &&
+                    ht_call_left_ms(self, later->call) > 0;
+    (void)answer(self, later->call);
+    ht_letter_free(later);
+    return HT_OK;
+}
+
+/* Computes, and makes the three calls that arrive meanwhile. */
+static ht_err keeps_load_up(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct later *later = ht_letter_new(sizeof(*later));
+
+    (void)msg;
+    ht_call_detach(self);
+    for (int i = 0; i < 3 && host.now_ns < load.until_ns; i++) {
+        const ht_dest to = {.ref = siblings[++seen.sent % load.targets],
+                            .timeout_ms = TIMEOUT_MS};
+
+        host.now_ns += WORK_MS * MS / 3;
+        CHECK_OK(ht_ask_async(self, &to, "Work", NULL, 0, ignore, NULL, NULL));
+    }
+    *later = (struct later){call, load.hops};
+    return hops_and_answers(self, later);
+}
+
+static void start_siblings(ht_actor_spec spec)
+{
+    for (size_t i = 0; i < SIBLINGS; i++) {
+        CHECK_OK(ht_spawn(node, &spec, &siblings[i]));
+    }
+}
+
+static void expect_capacity_of(uint32_t targets, uint32_t hops)
+{
+    static const ht_behavior behavior = {.handle = keeps_load_up};
+
+    start_siblings((ht_actor_spec){.behavior = &behavior});
+    load.targets = targets;
+    load.hops = hops;
+    load.in_time = 0;
+    load.from_ns = host.now_ns + 4000 * MS;
+    load.until_ns = load.from_ns + 2000 * MS;
+    CHECK_OK(ht_cast(node, siblings[0], "Go", NULL, 0));
+    host_run(&host);
+    assert_in_range(load.in_time, 1800 / WORK_MS, 2200 / WORK_MS);
+}
+
+TEST(test_an_actor_that_answers_later_serves_its_capacity)
+{
+    expect_capacity_of(1, 1);
+    expect_capacity_of(1, 4);
+}
+
+TEST(test_many_siblings_serve_their_capacity)
+{
+    expect_capacity_of(SIBLINGS, 0);
+}
+
+static ht_err naps(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    return ht_sleep(self, WORK_MS) == HT_OK ? answer(self, call) : HT_OK;
+}
+
+/* Calls the sibling whose index is the argument.  Only the first one counts. */
+static ht_err calls_sibling(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    uint8_t index = *(const uint8_t *)ht_msg_args(msg).data;
+    const ht_dest to = {.ref = siblings[index], .timeout_ms = TIMEOUT_MS};
+
+    (void)call;
+    return ht_ask_async(self, &to, "Work", NULL, 0,
+                        index == 0 ? on_answer : ignore, NULL, NULL);
+}
+
+static void expect_whole_bursts_beside(uint8_t hot)
+{
+    static const ht_behavior napper = {.handle = naps},
+                             caller = {.handle = calls_sibling};
+    const uint32_t fitting = TIMEOUT_MS / WORK_MS - 1;
+
+    start_siblings((ht_actor_spec){.behavior = &napper, .waits = true});
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &caller}, &client));
+    for (uint32_t ms = 0; ms < 3000; ms += 4) {
+        for (uint8_t i = 1; i <= hot; i++) {
+            CHECK_OK(ht_cast(node, client, "Go", &i, 1));
+        }
+        for (uint32_t i = 0; ms % 1000 == 200 && i < fitting; i++) {
+            CHECK_OK(ht_cast(node, client, "Go", "", 1));
+        }
+        host_advance(&host, 4);
+    }
+    CHECK(seen.lines > 0);
+    assert_int_equal(seen.answered, 3 * fitting);
+}
+
+TEST(test_a_hot_sibling_costs_a_burst_nothing)
+{
+    expect_whole_bursts_beside(1);
+}
+
+TEST(test_many_hot_siblings_cost_a_burst_nothing_if_it_gets_a_thread)
+{
+    expect_whole_bursts_beside(12);
+}
+
+static ht_err calls_hastily(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    static ht_call_id ids[45]; /* the calls of 150 ms */
+    uint32_t number = ++seen.sent;
+
+    (void)msg, (void)call;
+    if (number > 45) {
+        (void)ht_call_cancel(self, ids[number % 45]);
+    }
+    return ht_ask_async(self, &dest, "Work", &number, sizeof(number), on_answer,
+                        (void *)(uintptr_t)number, &ids[number % 45]);
+}
+
+static const ht_behavior hasty = {.handle = calls_hastily};
+
+TEST(test_an_actor_serves_its_capacity_to_callers_that_hang_up)
+{
+    start((ht_behavior){.handle = sleeps}, (ht_actor_spec){.waits = true});
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &hasty}, &client));
+    expect_capacity();
+}
+
+TEST(test_a_pool_serves_its_capacity_to_callers_that_hang_up)
+{
+    static const ht_behavior worker = {.handle = sleeps};
+    ht_pool_spec pool = {.worker = {.behavior = &worker, .waits = true},
+                         .workers = 1};
+
+    start(ht_pool, (ht_actor_spec){.arg = &pool});
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &hasty}, &client));
+    expect_capacity();
+}
+
 CHECK_MAIN(setup, teardown)

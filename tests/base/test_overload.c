@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_overload.c - the rule for overloaded queues, in a seeded simulation of
- * one queue and its workers.  Each pattern runs with the rule, and with the
- * plain rule that only skips expired calls.  SIM_SEEDS=N runs more seeds. */
+ * one line of calls and its workers.  The calls belong to one queue, or to
+ * siblings.  Each pattern runs with the rule, and with the plain rule that only
+ * skips expired calls.  SIM_SEEDS=N runs more seeds. */
 #include "base/data/overload.h"
 #include "tests/lib/check.h"
 #include "tests/lib/splitmix.h"
@@ -9,6 +10,7 @@
 #define MS        UINT64_C(1000000)
 #define SECOND    (1000 * MS)
 #define CALLS_MAX 400000
+#define SIBLINGS  1000
 
 enum fate { SKIPPED, REFUSED, WASTED, ANSWERED };
 
@@ -16,6 +18,8 @@ static struct call {
     uint64_t at, cost;
     uint32_t timeout_ms; /* 0: it is a cast */
     enum fate plain, fate;
+    uint64_t caller, queue;
+    uint64_t patience; /* after which its caller hangs up; 0: never */
 } calls[CALLS_MAX];
 
 static struct {
@@ -24,13 +28,19 @@ static struct {
     unsigned workers;
     uint64_t trip; /* to the queue and back */
     bool gives_up; /* a handler ends at its deadline */
+    /* These describe the calls that are added next. */
+    uint64_t queues, callers, patience;
 } sim;
+
+static struct hti_overload *own[SIBLINGS], shared;
 
 static bool next_seed(void)
 {
     const char *given = getenv("SIM_SEEDS");
 
-    sim.count = sim.trip = 0;
+    sim.count = sim.trip = sim.patience = 0;
+    sim.callers = 1;
+    sim.queues = sim.seed % 5 >= 3 ? SIBLINGS : 1;
     sim.workers = 1;
     sim.gives_up = sim.seed % 4 >= 2;
     sim.random = splitmix(++sim.seed);
@@ -52,7 +62,14 @@ static uint64_t below(uint64_t limit)
 static void add(uint64_t at, uint64_t cost, uint32_t timeout_ms)
 {
     CHECK(sim.count < CALLS_MAX);
-    calls[sim.count++] = (struct call){at, cost, timeout_ms, SKIPPED, SKIPPED};
+    calls[sim.count] =
+        (struct call){.at = at,
+                      .cost = cost,
+                      .timeout_ms = timeout_ms,
+                      .caller = 1 + sim.patience + sim.count % sim.callers,
+                      .queue = splitmix(sim.count) % sim.queues,
+                      .patience = sim.patience};
+    sim.count++;
 }
 
 /* Adds calls that need `percent` of one worker's time.  With odd seeds they
@@ -88,72 +105,90 @@ static int by_arrival(const void *a, const void *b)
 
 /* The caller gives up half a trip before the deadline at the queue.  Its cancel
  * needs the same time as its call, or with some seeds a little less. */
-static enum fate
-take(const struct call *c, struct hti_overload **q, uint64_t now)
+static uint64_t cancel_of(const struct call *c)
 {
-    uint64_t deadline = c->at + c->timeout_ms * MS;
-    uint64_t cancel = deadline - (sim.seed % 3 == 0 ? sim.trip / 8 : 0);
+    return c->at +
+           (c->patience != 0
+                ? c->patience
+                : c->timeout_ms * MS - (sim.seed % 3 == 0 ? sim.trip / 8 : 0));
+}
+
+struct worker {
+    uint64_t free_at;
+    struct hti_queued_call call;
+};
+
+static enum fate take(const struct call *c, struct worker *w, bool sheds)
+{
+    uint64_t now = w->free_at, deadline = c->at + c->timeout_ms * MS;
     enum hti_verdict verdict =
-        now >= cancel ? HTI_VERDICT_SKIP : HTI_VERDICT_START;
+        now >= cancel_of(c) ? HTI_VERDICT_SKIP : HTI_VERDICT_START;
 
     if (c->timeout_ms == 0) {
         return ANSWERED;
     }
-    if (q != NULL &&
-        (*q != NULL || hti_overload_is_old(deadline, c->timeout_ms, now))) {
-        verdict = hti_overload_judge_lazily(
-            q, (struct hti_queued_call){deadline, c->timeout_ms, now >= cancel},
-            now);
+    w->call = (struct hti_queued_call){.deadline_ns = deadline,
+                                       .caller = c->caller,
+                                       .queue = c->queue,
+                                       .timeout_ms = c->timeout_ms,
+                                       .is_cancelled = now >= cancel_of(c)};
+    if (sheds) {
+        bool is_fresh = hti_overload_is_fresh(deadline, c->timeout_ms, now);
+
+        hti_overload_add_fresh(&shared, is_fresh);
+        verdict = hti_overload_judge(&own[c->queue], is_fresh ? NULL : &shared,
+                                     &w->call, now);
     }
     if (verdict != HTI_VERDICT_START) {
         return verdict == HTI_VERDICT_SKIP ? SKIPPED : REFUSED;
     }
-    return now + c->cost + sim.trip <= deadline ? ANSWERED : WASTED;
+    return now + c->cost + sim.trip <=
+                   (c->patience != 0 ? cancel_of(c) : deadline)
+               ? ANSWERED
+               : WASTED;
 }
 
-static void serve(struct hti_overload **q)
+static void serve(bool sheds)
 {
-    struct worker {
-        uint64_t free_at;
-        struct hti_started_call started;
-    } workers[8] = {0};
+    struct worker workers[64] = {0};
 
     for (struct call *c = calls; c < calls + sim.count; c++) {
         struct worker *w = workers;
-        uint64_t now, deadline = c->at + c->timeout_ms * MS;
+        uint64_t deadline = c->at + c->timeout_ms * MS;
 
         for (unsigned i = 1; i < sim.workers; i++) {
             w = workers[i].free_at < w->free_at ? &workers[i] : w;
         }
-        if (q != NULL && *q != NULL && sim.workers > 1) {
-            hti_overload_ended(*q, w->started, w->free_at);
+        if (w->call.waited_us != 0) {
+            hti_overload_ended(&own[w->call.queue], &shared, &w->call,
+                               w->free_at);
         }
-        now = w->free_at > c->at ? w->free_at : c->at;
-        c->plain = c->fate;
-        c->fate = take(c, q, now);
         *w =
-            (struct worker){.free_at = now + (c->fate >= WASTED ? c->cost : 0)};
+            (struct worker){.free_at = w->free_at > c->at ? w->free_at : c->at};
+        c->plain = c->fate;
+        c->fate = take(c, w, sheds);
+        w->free_at += c->fate >= WASTED ? c->cost : 0;
         if (c->fate == WASTED && sim.gives_up && deadline < w->free_at) {
             w->free_at = deadline;
         }
-        if (c->fate >= WASTED && c->timeout_ms != 0 && q != NULL &&
-            *q != NULL) {
-            w->started = (*q)->started;
-        }
+        w->call.is_cancelled = w->free_at >= cancel_of(c);
     }
 }
 
-/* Returns whether the queue has no state in the end. */
+/* Returns whether the first queue has no state in the end. */
 static bool run(void)
 {
-    struct hti_overload *q = NULL;
     bool is_calm;
 
     qsort(calls, sim.count, sizeof(calls[0]), by_arrival);
-    serve(NULL);
-    serve(&q);
-    is_calm = q == NULL;
-    free(q);
+    serve(false);
+    serve(true);
+    is_calm = own[0] == NULL;
+    for (size_t i = 0; i < SIBLINGS; i++) {
+        free(own[i]);
+        own[i] = NULL;
+    }
+    shared = (struct hti_overload){0};
     return is_calm;
 }
 
@@ -175,11 +210,11 @@ static void expect_served(uint64_t from, uint64_t to, unsigned percent)
 }
 
 /* Checks that the rule has cost no call that has at least this timeout, and has
- * arrived at this time or later. */
+ * arrived at this time or later, unless its caller hangs up. */
 static void expect_no_harm(uint64_t from, uint32_t timeout_ms)
 {
     for (const struct call *c = calls; c < calls + sim.count; c++) {
-        if (c->at >= from && c->timeout_ms >= timeout_ms &&
+        if (c->at >= from && c->timeout_ms >= timeout_ms && c->patience == 0 &&
             (c->fate == REFUSED ||
              (c->plain == ANSWERED && c->fate != ANSWERED))) {
             fail_msg("seed %llu: the call at %llu ms",
@@ -270,7 +305,8 @@ TEST(test_a_ramp_that_just_fits_loses_nothing)
 TEST(test_bursts_that_are_too_large_lose_only_their_ends)
 {
     while (next_seed()) {
-        uint64_t period = (2700 + below(5000)) * MS;
+        /* Bursts that overlap are a steady overload for siblings. */
+        uint64_t period = ((sim.queues > 1 ? 5000 : 2700) + below(5000)) * MS;
 
         for (uint64_t i = 0; i < 20; i++) {
             burst(i * period, 15 * SECOND, any_cost(), 5000);
@@ -334,7 +370,7 @@ TEST(test_a_queue_forgets_its_overload)
         offer(0, 20 * SECOND, 300, cost, 5000);
         burst((22700 + below(5000)) * MS, 4900 * MS, cost, 5000);
         offer(40 * SECOND, 50 * SECOND, 50, cost, 5000);
-        CHECK(run());
+        CHECK(run() || sim.queues > 1);
         expect_no_harm(20 * SECOND, 5000);
     }
 }
@@ -349,6 +385,71 @@ TEST(test_bursts_do_not_keep_a_queue_strict)
         }
         (void)run();
         expect_no_harm(210 * SECOND, 5000);
+    }
+}
+
+TEST(test_frequent_bursts_do_not_keep_a_queue_strict)
+{
+    while (next_seed()) {
+        offer(0, 100 * SECOND, 1000, 3 * SECOND, 5000);
+        for (uint64_t at = 102; at < 150; at += 2) {
+            burst(at * SECOND, 1500 * MS, 10 * MS, 5000);
+        }
+        (void)run();
+        expect_no_harm(110 * SECOND, 5000);
+    }
+}
+
+/* Handlers that share a core or a lock each take long. */
+TEST(test_siblings_on_many_threads_are_served_at_the_capacity)
+{
+    while (next_seed()) {
+        sim.workers = 64;
+        sim.queues = SIBLINGS;
+        offer(0, 90 * SECOND, 64 * 300, (1000 + below(2500)) * MS, 5000);
+        (void)run();
+        expect_served(30 * SECOND, 90 * SECOND, 80);
+    }
+}
+
+TEST(test_callers_that_hang_up_are_served_at_the_capacity)
+{
+    while (next_seed()) {
+        sim.callers = sim.seed % 3 == 0 ? 1 : 100;
+        sim.patience = (1000 + below(3000)) * MS;
+        offer(0, 30 * SECOND, 300, any_cost(), 5000);
+        (void)run();
+        expect_served(15 * SECOND, 30 * SECOND, 95);
+    }
+}
+
+TEST(test_the_flood_of_one_hasty_caller_costs_no_other_call)
+{
+    while (next_seed()) {
+        uint64_t cost = any_cost();
+
+        offer(0, 60 * SECOND, 5, cost, 5000);
+        sim.patience = (200 + below(3000)) * MS;
+        offer(0, 60 * SECOND, 300, cost, 5000);
+        (void)run();
+        expect_no_harm(0, 5000);
+    }
+}
+
+/* A client with a new connection for each call looks like many callers.  Here
+ * it hangs up during each of its handlers, in a long queue that just keeps up.
+ */
+TEST(test_a_few_hasty_callers_cost_no_other_call)
+{
+    while (next_seed()) {
+        sim.callers = 100;
+        add(0, 2 * SECOND, 0);
+        for (uint64_t i = 0; i < 2000; i++) {
+            sim.patience = below(5) == 0 ? 2010 * MS : 0;
+            add(1 + i * 20 * MS, 20 * MS, 5000);
+        }
+        (void)run();
+        expect_no_harm(0, 5000);
     }
 }
 

@@ -92,4 +92,98 @@ TEST(test_calls_are_not_refused_after_a_move)
     CHECK(last[-1].err != HT_OK);
 }
 
+/* ---- many entities that wait for one thread -------------------------------
+ */
+
+#define MANY       200
+#define COMPUTE_MS 6
+#define SHORT_MS   120
+
+static char names[MANY][16];
+static struct {
+    unsigned sent, limit, at_once, computed, answered, refused;
+} load;
+
+/* A call counts if arg is not NULL. */
+static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self;
+    load.answered += arg != NULL && reply->err == HT_OK;
+    load.refused += reply->err == HT_EOVERLOAD;
+}
+
+/* The handler moves the clock, and makes the calls that arrive meanwhile. */
+static ht_err computes(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    if (load.limit == 0) {
+        return ht_serve(self, msg, call);
+    }
+    load.computed++;
+    world.sim->now_ms += COMPUTE_MS;
+    ht_call_detach(self);
+    for (unsigned i = 0; i < load.at_once && load.sent < load.limit; i++) {
+        load.sent++;
+        CHECK_OK(ht_call_name_async(self, NULL, names[load.sent % MANY], "Act",
+                                    NULL, 0, SHORT_MS, on_answer,
+                                    load.sent / 300 == 2 ? &load : NULL, NULL));
+    }
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static void run_load(unsigned limit, unsigned at_once)
+{
+    load.limit = limit;
+    load.at_once = at_once;
+    (void)BEGIN(0, READ, names[0], .cast = true);
+    world_run(3000);
+    assert_int_equal(load.sent, limit);
+}
+
+static void start_many(bool isolated)
+{
+    static ht_behavior behavior;
+
+    prepare(1);
+    behavior = diary_behavior;
+    behavior.handle = computes;
+    world.type.actor.behavior = &behavior;
+    world.type.awake_max = MANY;
+    world.type.idle_ms = 60000;
+    world.isolated = isolated;
+    memset(&load, 0, sizeof(load));
+    world_start();
+    for (unsigned i = 0; i < MANY; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%u", i);
+        CHECK_OK(CALL(0, READ, names[i]));
+    }
+}
+
+static void expect_no_late_start(void)
+{
+    run_load(MANY - 1, MANY);
+    assert_int_equal(load.computed, 1 + SHORT_MS / COMPUTE_MS);
+    assert_int_equal(load.refused, 0);
+    assert_int_equal(world_metric("awake"), MANY);
+}
+
+TEST(test_no_handler_starts_after_its_callers_timeout)
+{
+    start_many(false);
+    expect_no_late_start();
+}
+
+TEST(test_no_handler_in_a_subprocess_starts_after_its_callers_timeout)
+{
+    start_many(true);
+    expect_no_late_start();
+}
+
+TEST(test_many_entities_serve_their_capacity)
+{
+    start_many(false);
+    run_load(1000, 3);
+    assert_in_range(load.answered, 85, 115); /* of 300 */
+    CHECK(load.refused > 0 && world_metric("refused_total") >= load.refused);
+}
+
 CHECK_MAIN(NULL, finish)

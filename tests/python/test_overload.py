@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A Python actor that gets more calls than it can handle."""
+"""Python actors and entities that get more calls than they can handle."""
 
 import asyncio
 import time
 
 import hardtack
-from support import PATIENCE, Case
+from support import PATIENCE, Case, folder
 
 WORK, TIMEOUT, HANDLERS = 0.06, 0.4, 3
 
@@ -21,7 +21,30 @@ class Worker(hardtack.Actor):
         await asyncio.sleep(WORK)
 
 
+class Blocker(hardtack.Entity):
+    async def block(self, seconds: float) -> None:
+        blockers.append(self.id)
+        time.sleep(seconds)  # noqa: ASYNC251
+
+
+blockers = []
+
+
 class Overload(Case):
+    async def entities(self, count):
+        node = await self.node(kv={"directory": folder(), "bootstrap": True})
+        node.host(Blocker)
+        await asyncio.gather(*(node.entity(Blocker, str(i), timeout=PATIENCE).block(0) for i in range(count)))
+        blockers.clear()
+        return node, [node.entity(Blocker, str(i), timeout=TIMEOUT) for i in range(count)]
+
+    async def test_no_entity_starts_after_its_callers_timeout(self):
+        node, proxies = await self.entities(5)
+        await asyncio.gather(*(proxy.block(TIMEOUT + WORK) for proxy in proxies), return_exceptions=True)
+        for i in range(5):
+            await node.entity(Blocker, str(i), timeout=PATIENCE).block(0)
+        self.assertIn(len(blockers) - 5, (0, 1))
+
     async def test_calls_that_wait_in_python_are_refused(self):
         """Calls until some calls are refused.  The queue is too short for the mailbox to refuse any."""
         node, worker, refused, calls = await self.node(), Worker(), [], []

@@ -10,8 +10,8 @@
  * send it again, so that it is not handled twice (dedupe.c). */
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
+#include "addons/entity/host/shed.h"
 #include "addons/entity/placement/placement.h"
-#include "addons/entity/state/tally.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 
 /* The limit for the memory of all requests that wait on a node. */
@@ -109,6 +109,7 @@ hte_request_new(struct hte_entity *e, const Request *message, ht_ref from)
         .run_ms = (uint32_t)hte_min(message->run_ms, HTE_POST_MS_MAX),
         .keep = (uint8_t)(message->kind == KIND(POST) ? message->keep
                                                       : KEEP(CHANGE)),
+        .caller = (uint16_t)(hti_overload_caller(from.node, from.pid) << 1 | 1),
         .arrived_ms = now_ms,
         .age_ms = message->age_ms,
         .shed_ms = may_be_shed(message) ? message->timeout_ms : 0,
@@ -193,6 +194,7 @@ static Verdict admit(struct hte_entity *e,
                      const Request *message,
                      ht_ref from,
                      const struct hte_caller *other,
+                     ht_call call,
                      struct hte_request **ret_request)
 {
     struct hte_request *request =
@@ -214,8 +216,8 @@ static Verdict admit(struct hte_entity *e,
             request->keeps = false;
             set_stage(e, request, &e->held);
         }
-    } else {
-        request = hte_request_new(e, message, from);
+    } else if ((request = hte_request_new(e, message, from)) != NULL) {
+        hte_shed_backdate(e, request, call, other == NULL);
     }
     if (request != NULL && other != NULL &&
         (is_new || message->generation > request->generation)) {
@@ -236,6 +238,9 @@ Verdict hte_request_take(struct hte_manager *manager,
                                   ? pending->call_queue->shard
                                   : hte_shard_find(manager, message->name);
     struct hte_entity *e;
+    ht_call call = other != NULL     ? other->call
+                   : pending != NULL ? pending->caller.call
+                                     : (ht_call){0};
     struct hte_request *request = NULL;
     Verdict verdict;
 
@@ -244,8 +249,8 @@ Verdict hte_request_take(struct hte_manager *manager,
         return VERDICT(AGAIN);
     }
     e = hte_entity_get(shard, strchr(message->name, '/') + 1);
-    verdict =
-        e != NULL ? admit(e, message, from, other, &request) : VERDICT(FULL);
+    verdict = e != NULL ? admit(e, message, from, other, call, &request)
+                        : VERDICT(FULL);
     if (request != NULL) {
         if (request->kind <= KIND(CAST)) {
             manager->called_ms = request->arrived_ms;
@@ -356,6 +361,7 @@ void hte_requests_rewind(struct hte_entity *e)
         struct hte_request *request =
             HTE_REQUEST_OF(e->running.first, in_stage);
 
+        request->shed_ms = 0; /* it may have been done */
         hte_index_drop_key(e, request);
         set_stage(e, request, &e->waiting);
     }
@@ -437,7 +443,10 @@ void hte_request_end(struct hte_entity *e,
                      struct hte_request *request,
                      struct hte_letter *letter)
 {
-    bool changed = has_changed(e, request, letter);
+    bool is_dropped = request->kind == KIND(CALL) &&
+                      request->in_stage.queue == &e->running &&
+                      hte_shed_ended(e, request, letter);
+    bool changed = !is_dropped && has_changed(e, request, letter);
     size_t bytes = letter != NULL ? letter->data.len : 0;
 
     request->trial =
@@ -523,6 +532,10 @@ run(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
         (uint32_t)hte_min(ms > RUN_MIN_MS ? ms : RUN_MIN_MS, HT_INFINITE);
     letter->call.grace_ms =
         ms < RUN_MIN_MS - GRACE_MS ? RUN_MIN_MS - (uint32_t)ms : GRACE_MS;
+    if (request->kind == KIND(CALL)) {
+        letter->call.deadline_ms = request->deadline_ms;
+        letter->call.shed_ms = hte_shed_timeout(e, request);
+    }
     e->number_before = e->manager->last_number;
     e->probe_ms = now_ms;
     e->probes = 0;
@@ -647,42 +660,6 @@ deliver(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
     return true;
 }
 
-static void log_overload(const struct hte_type *type,
-                         ht_log_level level,
-                         const void *name,
-                         uint64_t count)
-{
-    ht_node_log(type->manager->node, level, "HT-ENTITY-OVERLOAD",
-                "entity=\"%s\" count=%llu", (const char *)name,
-                (unsigned long long)count);
-}
-
-/* Returns whether the entity is overloaded, and must refuse the request.  A
- * request is judged only once, because it may have been done when a crash of
- * its subprocess puts it back. */
-static bool is_shed(struct hte_entity *e,
-                    struct hte_request *request,
-                    bool is_wanted,
-                    uint64_t now_ms)
-{
-    static const struct hte_tally_kind refusals = {HT_LOG_WARN, HTE_KEY_MAX,
-                                                   log_overload};
-    const struct hti_queued_call call = {
-        (request->arrived_ms + request->shed_ms) * 1000000, request->shed_ms,
-        !is_wanted};
-    char name[HTE_KEY_MAX];
-
-    request->shed_ms = 0;
-    if (call.timeout_ms == 0 ||
-        hti_overload_judge_lazily(&e->overload, call, now_ms * 1000000) !=
-            HTI_VERDICT_REFUSE) {
-        return false;
-    }
-    e->type->n.refused_overload++;
-    hte_tally(e->type, &refusals, 0, hte_entity_name(e, name));
-    return true;
-}
-
 /* Begins a request that needs the entity's actor, unless it is too late for
  * that.  Returns false if the request must go on waiting. */
 static bool begin_in_time(struct hte_entity *e, struct hte_request *request)
@@ -692,7 +669,7 @@ static bool begin_in_time(struct hte_entity *e, struct hte_request *request)
         now_ms < request->deadline_ms &&
         (request->pending == NULL || hte_pending_is_wanted(request->pending));
 
-    if (is_shed(e, request, is_wanted, now_ms)) {
+    if (hte_shed_refuses(e, request, is_wanted, now_ms)) {
         hte_request_answer(e, request, HT_EOVERLOAD,
                            hti_bytes_of(HTI_OVERLOAD_TEXT));
     } else if (!is_wanted) {

@@ -457,7 +457,7 @@ static ht_err handle(ht_actor *self,
     instance->end->number = letter->number;
     instance->from = letter->call.from;
     /* The post was taken back while this letter was on its way. */
-    if (letter->call.post != 0 &&
+    if (hte_letter_post(letter) != 0 &&
         posted_by_id(instance, letter->call.post) == NULL) {
         answered(self, letter->number, &(ht_reply){.reason = ""});
         return HT_OK;
@@ -473,14 +473,16 @@ static ht_err handle(ht_actor *self,
             (const ht_trace *)(letter->data.data + letter->data.len));
     }
     instance->from_manager = true;
-    err = ht_layer_handle(self,
-                          &(ht_layer_msg){.variant = letter->text,
-                                          .args = hte_bytes(letter->data),
-                                          .from = letter->call.from,
-                                          .tag = letter->number,
-                                          .cast = letter->call.cast,
-                                          .timeout_ms = letter->call.timeout_ms,
-                                          .grace_ms = letter->call.grace_ms});
+    err = ht_layer_handle_queued(
+        self,
+        &(ht_layer_msg){.variant = letter->text,
+                        .args = hte_bytes(letter->data),
+                        .from = letter->call.from,
+                        .tag = letter->number,
+                        .cast = letter->call.cast,
+                        .timeout_ms = letter->call.timeout_ms,
+                        .grace_ms = letter->call.grace_ms},
+        hte_letter_deadline(letter), letter->call.shed_ms);
     instance->from_manager =
         false; /* a cancelled call has not reached on_message() */
     return err;

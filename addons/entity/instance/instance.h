@@ -77,7 +77,12 @@ struct hte_letter {
     union {
         struct {
             ht_ref from;
-            uint64_t post; /* the id of the entity's own post; 0: none */
+            union {
+                /* With HTE_TAG_POST: the id of the entity's own post, or 0. */
+                uint64_t post;
+                uint64_t deadline_ms; /* otherwise: the caller's, or 0 */
+            };
+            uint32_t shed_ms; /* the timeout for ht_layer_handle_queued() */
             uint32_t timeout_ms, grace_ms; /* as in ht_layer_msg */
             bool cast;
             bool traced;   /* an ht_trace follows the data */
@@ -91,6 +96,16 @@ struct hte_letter {
     ProtobufCBinaryData data;
     char text[];
 };
+
+static inline uint64_t hte_letter_post(const struct hte_letter *call)
+{
+    return (call->number & HTE_TAG_POST) != 0 ? call->call.post : 0;
+}
+
+static inline uint64_t hte_letter_deadline(const struct hte_letter *call)
+{
+    return (call->number & HTE_TAG_POST) == 0 ? call->call.deadline_ms : 0;
+}
 
 /* These two functions copy their arguments into a new letter, and return NULL
  * without memory.  If data.data is NULL, the letter gets data.len uninitialised

@@ -607,9 +607,13 @@ struct hte_request {
     uint64_t generation;
     uint64_t arrived_ms, deadline_ms;
     uint32_t age_ms; /* of the Request, at its arrival */
-    uint32_t run_ms; /* of the Request */
+    union {
+        uint32_t run_ms;    /* of the Request, unless that is a CALL */
+        uint32_t waited_us; /* of a running CALL: see hti_queued_call */
+    };
     uint8_t keep;    /* of the Request */
     uint8_t trial;   /* of its answer */
+    uint16_t caller; /* a hash of its ref, which is not 0 */
     /* The timeout of a call that an overloaded entity may refuse, or 0. */
     uint32_t shed_ms;
     /* The tag that the actor knows the request by, and entity->changes when it

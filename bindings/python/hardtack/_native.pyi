@@ -340,14 +340,17 @@ def migrated(
 ) -> None:
     """Answers the event MIGRATE with the new state.  Without a type, the data is the reason of a failure."""
 
-def judge(overload: bytes, queued: bytes, is_cancelled: bool, /) -> tuple[bytes, int]:
+def judge(bridge: Bridge, overload: bytes, queued: bytes, is_cancelled: bool, /) -> tuple[bytes, bytes | None]:
     """Applies the rule for overload to the first call of a queue, whose state is empty at first.
 
-    Returns the new state, and ANSWER if the call is to begin, or else the way to finish it.
+    Returns the new state, and None if the call must be finished with SHED.  Other bytes that are not empty go to ended().
     """
 
-def ended(overload: bytes, at_start: bytes, /) -> bytes:
-    """Returns the state of a queue after the end of the call whose verdict has left the state `at_start`."""
+def is_wanted(bridge: Bridge, overload: bytes, started: bytes, is_cancelled: bool, /) -> bool:
+    """Returns whether the caller still waits."""
+
+def ended(bridge: Bridge, overload: bytes, started: bytes, is_cancelled: bool, /) -> bytes:
+    """Takes the end of a call as evidence, before it is answered, and returns the new state of its queue."""
 
 def finish(
     bridge: Bridge,

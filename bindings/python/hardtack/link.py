@@ -78,8 +78,8 @@ class Call:
         self.cancelled = False
         self.is_vouched = False  # A trusted Python program has written the arguments.
         self.user: bytes | None = None  # of the gateway's client that has sent it
-        self.queued: bytes | None = None  # for judge(), if overload may refuse it
-        self.started = b""  # the state that judge() has then returned
+        self.queued: bytes | None = None  # for judge(), unless it must start in any case
+        self.started: bytes | None = None  # what judge() has returned for it
 
     def limit(self, ms: int) -> int:
         """Cuts the timeout of a request that the handler makes to what is left of its own."""

@@ -54,6 +54,10 @@ def obey_signal(link: Link, error: BaseException) -> None:
         link.loop.call_soon(_raise, error)
 
 
+class _NotStarted(Exception):
+    """A call was refused, or its caller has gone, just before its handler."""
+
+
 class Post(Call):
     """The call that delivers a post."""
 
@@ -286,13 +290,12 @@ class Runner:
         try:
             while self._room and self._waiting and self._stop_reason is None:
                 call = self._waiting.popleft()
-                how = _native.ONLY_RELEASE if call.cancelled else _native.ANSWER
-                if call.queued is not None:
-                    self._overload, how = _native.judge(self._overload, call.queued, call.cancelled)
-                    call.started = self._overload
-                if how != _native.ANSWER:
-                    self._finish(call, how)
-                elif call.method.is_async or call.method.is_stream or self.link.threads or self._must_wake:
+                needs_task = call.method.is_async or call.method.is_stream or self.link.threads or self._must_wake
+                # A task judges its call itself, but one task for each refusal would be too slow for a backlog.
+                is_due = not needs_task or self._waiting or call.cancelled or call.method.is_stream
+                if is_due and not self._admits(call):
+                    self._finish(call, _native.ONLY_RELEASE if call.cancelled else _native.SHED)
+                elif needs_task:
                     self._room -= 1
                     self._running.add(call)
                     self.link.start_task(self._run_stream(call) if call.method.is_stream else self._run_task(call))
@@ -303,6 +306,24 @@ class Runner:
         if self._stop_reason is not None and self._room == self.served.concurrency and not self.ended:
             with contextlib.suppress(_native.Failure):
                 _native.stop_self(self.link.bridge, self.pid, self._stop_reason)
+
+    def _admits(self, call: Call) -> bool:
+        """Returns whether the handler may start.  A call that has waited is refused only at its first judgment."""
+        if call.queued is None:
+            return not call.cancelled
+        try:
+            if call.started:
+                return _native.is_wanted(self.link.bridge, b"", call.started, call.cancelled)
+            self._overload, call.started = _native.judge(self.link.bridge, self._overload, call.queued, call.cancelled)
+        except _native.Failure:
+            return False  # The node is closed, and has failed the call.
+        return call.started is not None
+
+    def _invoke_if_admitted(self, call: Call) -> Any:
+        """The call has waited again, for the loop or for a thread."""
+        if call.queued is not None and not self._admits(call):
+            raise _NotStarted
+        return call.method.invoke(self.served, call.data, type(call) is Post, call.is_vouched)
 
     def _begin(self, call: Call) -> None:
         current.set(call)
@@ -324,15 +345,15 @@ class Runner:
             if self._must_wake:
                 await self._wake(call)
             if method.is_async:
-                value = await method.invoke(self.served, call.data, type(call) is Post, call.is_vouched)
+                value = await self._invoke_if_admitted(call)
             else:
-                value = await self._run_plain(method.invoke, self.served, call.data, type(call) is Post, call.is_vouched)
+                value = await self._run_plain(self._invoke_if_admitted, call)
             self._succeed(call, method.encode_reply(value))
+        except _NotStarted:
+            self._finish(call, _native.SHED)
         except BaseException as error:
             self._fail(call, error, _native.ANSWER)
         finally:
-            if call.cancelled:
-                self._overload = _native.ended(self._overload, call.started)
             self._leave(call)
             self._make_room()
 
@@ -432,6 +453,9 @@ class Runner:
             self.ended = True  # The node is closed, and has failed the call.
 
     def _finish(self, call: Call, *how: Any) -> None:
+        if call.started and not call.method.is_stream:
+            with contextlib.suppress(_native.Failure):
+                self._overload = _native.ended(self.link.bridge, self._overload, call.started, call.cancelled)
         self._send(call, *how)
         self._calls.pop(call.id, None)
         call.deadline, call.data = None, b""  # A task that the handler leaves behind has no deadline.

@@ -237,7 +237,7 @@ extern const ht_carry htpy_carry;
     X(supervise) X(add_child) X(remove_child) X(child) X(offer)                \
     X(offer_carried) X(spawn_on) X(saved) X(restored) X(service) X(spawn)      \
     X(host) X(migrated) X(finish) X(more) X(log_open) X(log_take) X(now)       \
-    X(judge) X(ended) X(resume_end)
+    X(judge) X(is_wanted) X(ended) X(resume_end)
 /* clang-format on */
 #define HTPY_DECLARE(name)                                                     \
     PyObject *htpy_##name(PyObject *module, PyObject *args);

@@ -113,70 +113,6 @@ count_message(ht_actor *self, struct htpy_actor *actor, ht_call call)
     }
 }
 
-/* A call goes on waiting in Python, so Python judges it again when its turn
- * comes.  The calls of an entity have waited at its host instead. */
-static struct hti_queued_call queued_call(const ht_actor *self)
-{
-    const struct hti_msg_call *call =
-        self->served != NULL ? self->served->call : NULL;
-
-    return call != NULL && hti_shed_applies(self, call)
-               ? (struct hti_queued_call){.deadline_ns = call->deadline_ns,
-                                          .timeout_ms = call->origin.timeout_ms}
-               : (struct hti_queued_call){0};
-}
-
-/* A converter for "O&", which takes the state of a queue, or empty bytes. */
-static int to_overload(PyObject *bytes, void *ret_queue)
-{
-    Py_ssize_t len = PyBytes_Size(bytes);
-
-    memset(ret_queue, 0, sizeof(struct hti_overload));
-    if (len == sizeof(struct hti_overload)) {
-        memcpy(ret_queue, PyBytes_AsString(bytes), (size_t)len);
-    }
-    return len >= 0;
-}
-
-PyObject *htpy_judge(PyObject *module, PyObject *args)
-{
-    struct hti_queued_call call;
-    struct hti_overload queue;
-    enum hti_verdict verdict;
-    const char *queued;
-    Py_ssize_t len;
-    int is_cancelled;
-
-    (void)module;
-    if (!PyArg_ParseTuple(args, "O&y#p", to_overload, &queue, &queued, &len,
-                          &is_cancelled)) {
-        return NULL;
-    }
-    if (len != sizeof(call)) {
-        return htpy_fail(HT_EINVAL, "");
-    }
-    memcpy(&call, queued, sizeof(call));
-    call.is_cancelled = is_cancelled != 0;
-    verdict = hti_overload_judge(&queue, call, hti_clock_ns());
-    return Py_BuildValue("y#i", (const char *)&queue, (Py_ssize_t)sizeof(queue),
-                         verdict == HTI_VERDICT_REFUSE ? HTPY_SHED
-                         : verdict == HTI_VERDICT_SKIP ? HTPY_ONLY_RELEASE
-                                                       : HTPY_ANSWER);
-}
-
-PyObject *htpy_ended(PyObject *module, PyObject *args)
-{
-    struct hti_overload queue, at_start;
-
-    (void)module;
-    if (!PyArg_ParseTuple(args, "O&O&", to_overload, &queue, to_overload,
-                          &at_start)) {
-        return NULL;
-    }
-    hti_overload_ended(&queue, at_start.started, hti_clock_ns());
-    return PyBytes_FromStringAndSize((const char *)&queue, sizeof(queue));
-}
-
 void htpy_invoke(ProtobufCService *base,
                  unsigned method,
                  const ProtobufCMessage *input,
@@ -208,7 +144,7 @@ void htpy_invoke(ProtobufCService *base,
             .id = call.id,
             .code = (int)method,
             .left_ms = call.id != 0 ? ht_call_left_ms(self, call) : HT_INFINITE,
-            .queued = queued_call(self),
+            .passed = hti_shed_pass(self, call),
             .trace = ht_trace_current(),
             .user_len = user != NULL ? strlen(user) : 0},
         user != NULL ? user : "", input);
@@ -644,8 +580,7 @@ static void answer(ht_actor *self, const struct finish *f)
     ProtobufCMessage *reply;
 
     if (f->kind == HTPY_SHED) {
-        hti_shed_count(self);
-        ht_fail(token, HT_EOVERLOAD, HTI_OVERLOAD_TEXT);
+        hti_shed_answer(self, f->call);
     } else if (f->err != HT_OK) {
         ht_fail(token, f->err, f->data.data);
     } else if (f->output == NULL) {

@@ -78,8 +78,8 @@ static PyObject *to_tuple(const struct htpy_event *e)
         e->trace.hops != 0 ? (const char *)&e->trace : NULL,
         (Py_ssize_t)sizeof(e->trace), e->user_len != 0 ? data : NULL,
         (Py_ssize_t)e->user_len,
-        e->queued.timeout_ms != 0 ? (const char *)&e->queued : NULL,
-        (Py_ssize_t)sizeof(e->queued));
+        e->passed.queued.deadline_ns != 0 ? (const char *)&e->passed : NULL,
+        (Py_ssize_t)sizeof(e->passed));
 }
 
 PyObject *htpy_queue_take(struct htpy_queue *queue)

@@ -13,7 +13,7 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
-#include "base/data/overload.h"
+#include "actor/call/shed.h"
 
 /* The kinds of event, and what their members mean.  The module exports them. */
 #define HTPY_KINDS(X)                                                          \
@@ -65,8 +65,8 @@ struct htpy_event {
     int code;
     uint64_t pid, id;
     uint32_t left_ms; /* until the deadline of a MESSAGE */
-    /* queued.timeout_ms is 0 unless overload may refuse this event's call. */
-    struct hti_queued_call queued;
+    /* The call goes on waiting in Python, which judges it (shed.c). */
+    struct hti_passed_call passed;
     ht_trace trace;
     size_t user_len; /* so many bytes of the data are a MESSAGE's user */
     size_t len;      /* of the data, which follows this struct */

@@ -58,7 +58,9 @@ struct agent {
     /* The calls of ht_entity_leave() that wait for the manager. */
     ht_call leavers[LEAVERS_MAX];
     size_t leavers_count;
-    char *user; /* of the next record's call; NULL: none */
+    char *user;           /* of the next record's call; NULL: none */
+    uint64_t deadline_ms; /* these two: see HTE_WIRE_DEADLINE */
+    uint32_t shed_ms;
 };
 
 static _Noreturn void give_up(ht_node *node)
@@ -156,6 +158,10 @@ static void pass_letters(const struct agent *agent,
     }
     if (first == NULL) {
         give_up(agent->node);
+    }
+    if (first->kind == HTE_CALL && (first->number & HTE_TAG_POST) == 0) {
+        first->call.deadline_ms = agent->deadline_ms;
+        first->call.shed_ms = agent->shed_ms;
     }
     for (struct hte_letter *l = first; l != NULL; l = STAILQ_NEXT(l, link)) {
         complete(agent, awake, l);
@@ -329,6 +335,10 @@ static ht_err on_record(ht_actor *self, void *letter)
 
     if (kind == HTE_WIRE_USER) {
         user = user_in(agent, &in);
+    } else if (kind == HTE_WIRE_DEADLINE) {
+        (void)hti_get_u64(&in);
+        agent->deadline_ms = hti_get_u64(&in);
+        agent->shed_ms = (uint32_t)hti_get_u64(&in);
     } else if (kind == HTE_WIRE_WAKE) {
         wake(agent, &in);
     } else if (kind == HTE_WIRE_REQUEST) {

@@ -106,7 +106,7 @@ void hte_put_letter(struct hti_bytes *out, const struct hte_letter *letter)
         hte_put_text(out, letter->text);
         hti_put_u64(out, letter->call.from.node);
         hti_put_u64(out, letter->call.from.pid);
-        hti_put_u64(out, letter->call.post);
+        hti_put_u64(out, hte_letter_post(letter));
         hti_put_u64(out, letter->call.timeout_ms);
         hti_put_u64(out, letter->call.grace_ms);
         hti_put_u64(out, letter->call.cast);

@@ -47,6 +47,9 @@ enum hte_wire_kind {
     /* To the agent: the offset of the manager's clock from the monotonic one.
      */
     HTE_WIRE_CLOCK,
+    /* To the agent: deadline_ms and shed_ms of the letters of all calls from
+     * now on, except posts. */
+    HTE_WIRE_DEADLINE,
 };
 
 /* The functions of hardtack/layer.h that concern processes.  The simulation

@@ -53,6 +53,24 @@ bool hte_isolated_wake(struct hte_entity *e, const struct hte_letter *first)
     return true;
 }
 
+/* Many calls in a row have the same times, and need only one record. */
+static void send_deadline(struct hte_process *process,
+                          const struct hte_letter *call)
+{
+    struct hti_bytes out;
+
+    if (process->call_deadline_ms == hte_letter_deadline(call) &&
+        process->call_shed_ms == call->call.shed_ms) {
+        return;
+    }
+    process->call_deadline_ms = hte_letter_deadline(call);
+    process->call_shed_ms = call->call.shed_ms;
+    out = hte_wire_begin_optional(HTE_WIRE_DEADLINE);
+    hti_put_u64(&out, process->call_deadline_ms);
+    hti_put_u64(&out, process->call_shed_ms);
+    hte_process_send(process, &out);
+}
+
 void hte_isolated_send(struct hte_entity *e, struct hte_letter *letter)
 {
     const struct hte_manager *manager = e->manager;
@@ -65,6 +83,7 @@ void hte_isolated_send(struct hte_entity *e, struct hte_letter *letter)
     e->isolated->kept -= letter->kind == HTE_KEPT;
     if (letter->kind == HTE_CALL) {
         letter->call.from = manager->process_ops->ref_out(manager->node, from);
+        send_deadline(e->isolated->process, letter);
     }
     if (hte_letter_user(letter) != NULL) {
         out = hte_wire_begin_optional(HTE_WIRE_USER);

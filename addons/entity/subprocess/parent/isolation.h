@@ -89,6 +89,8 @@ struct hte_process {
     struct hte_offer *offers;   /* by name */
     struct hte_isolated *awake; /* by handle */
     struct hte_ask *asks;       /* by ticket (storage.c) */
+    uint64_t call_deadline_ms;  /* these two: the last HTE_WIRE_DEADLINE */
+    uint32_t call_shed_ms;
 };
 
 /* The part of a type that exists only if its code runs in a subprocess. */

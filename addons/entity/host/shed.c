@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* shed.c - refuses the calls of an overloaded entity (shed.h). */
+#include "addons/entity/host/shed.h"
+
+#include "addons/entity/state/tally.h"
+
+static void log_overload(const struct hte_type *type,
+                         ht_log_level level,
+                         const void *name,
+                         uint64_t count)
+{
+    ht_node_log(type->manager->node, level, "HT-ENTITY-OVERLOAD",
+                "entity=\"%s\" count=%llu", (const char *)name,
+                (unsigned long long)count);
+}
+
+static void count_refusal(struct hte_entity *e)
+{
+    static const struct hte_tally_kind refusals = {HT_LOG_WARN, HTE_KEY_MAX,
+                                                   log_overload};
+    char name[HTE_KEY_MAX];
+
+    e->type->n.refused_overload++;
+    hte_tally(e->type, &refusals, 0, hte_entity_name(e, name));
+}
+
+static struct hti_queued_call describe(const struct hte_request *request,
+                                       bool is_cancelled)
+{
+    return (struct hti_queued_call){
+        .deadline_ns = (request->arrived_ms + request->shed_ms) * 1000000,
+        .caller = request->caller,
+        .timeout_ms = request->shed_ms,
+        .waited_us = request->waited_us,
+        .is_cancelled = is_cancelled};
+}
+
+void hte_shed_backdate(const struct hte_entity *e,
+                       struct hte_request *request,
+                       ht_call call,
+                       bool is_local)
+{
+    uint64_t waited_ms;
+
+    if (request->kind != KIND(CALL) || request->deadline_ms == UINT64_MAX ||
+        (is_local && request->shed_ms == 0)) {
+        return;
+    }
+    waited_ms =
+        hte_min(ht_call_waited_ms(e->manager->self, call), request->arrived_ms);
+    request->arrived_ms -= waited_ms;
+    if (is_local) {
+        request->shed_ms += (uint32_t)waited_ms;
+    } else {
+        request->deadline_ms -= waited_ms;
+    }
+}
+
+bool hte_shed_refuses(struct hte_entity *e,
+                      struct hte_request *request,
+                      bool is_wanted,
+                      uint64_t now_ms)
+{
+    struct hti_queued_call call = describe(request, !is_wanted);
+
+    if (call.timeout_ms == 0) {
+        return false;
+    }
+    if (hti_overload_judge(&e->overload, NULL, &call, now_ms * 1000000) ==
+        HTI_VERDICT_REFUSE) {
+        count_refusal(e);
+        return true;
+    }
+    request->waited_us = call.waited_us;
+    return false;
+}
+
+/* No handler can answer with this error and this reason. */
+static bool is_dropped(const struct hte_letter *answer)
+{
+    return answer != NULL && answer->err == HT_EBUSY &&
+           answer->data.len == strlen(HTI_OVERLOAD_TEXT) &&
+           memcmp(answer->data.data, HTI_OVERLOAD_TEXT, answer->data.len) == 0;
+}
+
+bool hte_shed_ended(struct hte_entity *e,
+                    const struct hte_request *request,
+                    struct hte_letter *answer)
+{
+    if (request->waited_us != 0 && request->shed_ms != 0) {
+        struct hti_queued_call call =
+            describe(request, request->deadline_ms == 0);
+
+        call.is_dropped = is_dropped(answer);
+        hti_overload_ended(&e->overload, NULL, &call,
+                           hte_now(e->manager) * 1000000);
+    }
+    if (!is_dropped(answer)) {
+        return false;
+    }
+    if (request->shed_ms != 0 && hte_now(e->manager) < request->deadline_ms) {
+        answer->err = HT_EOVERLOAD;
+        count_refusal(e);
+    } else {
+        answer->err = HT_ETIMEDOUT;
+        answer->data.len = 0;
+        e->manager->skipped++;
+    }
+    return true;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* shed.c - applies the rule of base/data/overload.h to the calls that wait in
+ * Python.  Python keeps each call and the state of each queue as bytes. */
+#include "bindings/python/native/bridge.h"
+
+#include "actor/call/cancel.h"
+#include "base/os/clock.h"
+
+struct judging {
+    struct htpy_bridge *bridge;
+    ht_node *node;
+    struct hti_overload *own;
+    struct hti_passed_call call;
+};
+
+/* The event of a cancel may wait behind many handlers, so the node is asked. */
+static bool enter(PyObject *args, struct judging *j)
+{
+    const char *own, *call;
+    Py_ssize_t own_len, call_len;
+    int is_cancelled;
+
+    if (!PyArg_ParseTuple(args, "O&y#y#p", htpy_to_bridge, &j->bridge, &own,
+                          &own_len, &call, &call_len, &is_cancelled)) {
+        return false;
+    }
+    if (call_len != sizeof(j->call)) {
+        (void)htpy_fail(HT_EINVAL, "");
+        return false;
+    }
+    j->node = htpy_enter(j->bridge);
+    if (j->node == NULL) {
+        return false;
+    }
+    if (own_len == sizeof(*j->own) &&
+        (j->own = malloc(sizeof(*j->own))) != NULL) {
+        memcpy(j->own, own, sizeof(*j->own));
+    }
+    memcpy(&j->call, call, sizeof(j->call));
+    j->call.queued.is_cancelled =
+        is_cancelled != 0 || hti_origin_has_cancelled(j->node, &j->call.origin);
+    return true;
+}
+
+/* Returns the new state of the queue. */
+static PyObject *leave(struct judging *j)
+{
+    PyObject *own;
+
+    htpy_leave(j->bridge);
+    own = PyBytes_FromStringAndSize((const char *)j->own,
+                                    j->own != NULL ? sizeof(*j->own) : 0);
+    free(j->own);
+    return own;
+}
+
+PyObject *htpy_judge(PyObject *module, PyObject *args)
+{
+    struct judging j = {0};
+    enum hti_verdict verdict;
+
+    (void)module;
+    if (!enter(args, &j)) {
+        return NULL;
+    }
+    verdict = hti_siblings_judge(j.node, j.call.code, &j.own, &j.call.queued,
+                                 hti_clock_ns());
+    return Py_BuildValue(
+        "Ny#", leave(&j),
+        verdict == HTI_VERDICT_START ? (const char *)&j.call : NULL,
+        (Py_ssize_t)(j.call.queued.waited_us != 0 ? sizeof(j.call) : 0));
+}
+
+PyObject *htpy_is_wanted(PyObject *module, PyObject *args)
+{
+    struct judging j = {0};
+
+    (void)module;
+    if (!enter(args, &j)) {
+        return NULL;
+    }
+    Py_DecRef(leave(&j));
+    return PyBool_FromLong(
+        !hti_overload_is_lost(&j.call.queued, hti_clock_ns()));
+}
+
+PyObject *htpy_ended(PyObject *module, PyObject *args)
+{
+    struct judging j = {0};
+
+    (void)module;
+    if (!enter(args, &j)) {
+        return NULL;
+    }
+    hti_siblings_ended(j.node, j.call.code, &j.own, &j.call.queued,
+                       hti_clock_ns());
+    return leave(&j);
+}
