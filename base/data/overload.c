@@ -121,7 +121,13 @@ static void tighten(struct hti_overload *q, uint64_t ran_ns, uint64_t now_ns)
  * callers stand for all. */
 static void merge(struct hti_overload_scope *all, struct hti_overload_scope one)
 {
-    all->timeout_ms = (uint32_t)min(all->timeout_ms, one.timeout_ms);
+    /* A call that was delayed on its way has a somewhat shorter timeout, which
+     * must not leave its neighbours out. */
+    if (one.timeout_ms < all->timeout_ms / 2 ||
+        (one.timeout_ms > all->timeout_ms &&
+         one.timeout_ms / 2 < all->timeout_ms)) {
+        all->timeout_ms = one.timeout_ms;
+    }
     all->patience_ns = min(
         one.patience_ns > all->patience_ns ? one.patience_ns : all->patience_ns,
         ns_of(all->timeout_ms));

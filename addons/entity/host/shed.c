@@ -4,6 +4,11 @@
 
 #include "addons/entity/state/tally.h"
 
+/* A call counts for its type here only if it has waited in the manager's
+ * mailbox for this share of its timeout.  The actors see all other losses, and
+ * two limits for one cause would end each other in turn. */
+#define HELD_UP_SHARE 8
+
 static void log_overload(const struct hte_type *type,
                          ht_log_level level,
                          const void *name,
@@ -24,12 +29,14 @@ static void count_refusal(struct hte_entity *e)
     hte_tally(e->type, &refusals, 0, hte_entity_name(e, name));
 }
 
-static struct hti_queued_call describe(const struct hte_request *request,
+static struct hti_queued_call describe(const struct hte_entity *e,
+                                       const struct hte_request *request,
                                        bool is_cancelled)
 {
     return (struct hti_queued_call){
         .deadline_ns = (request->arrived_ms + request->shed_ms) * 1000000,
         .caller = request->caller,
+        .queue = (uintptr_t)e,
         .timeout_ms = request->shed_ms,
         .waited_us = request->waited_us,
         .is_cancelled = is_cancelled};
@@ -49,6 +56,7 @@ void hte_shed_backdate(const struct hte_entity *e,
     waited_ms =
         hte_min(ht_call_waited_ms(e->manager->self, call), request->arrived_ms);
     request->arrived_ms -= waited_ms;
+    request->was_held_up = waited_ms > request->shed_ms / HELD_UP_SHARE;
     if (is_local) {
         request->shed_ms += (uint32_t)waited_ms;
     } else {
@@ -61,12 +69,22 @@ bool hte_shed_refuses(struct hte_entity *e,
                       bool is_wanted,
                       uint64_t now_ms)
 {
-    struct hti_queued_call call = describe(request, !is_wanted);
+    struct hti_queued_call call = describe(e, request, !is_wanted);
+    struct hti_overload *shared = &e->type->overload;
 
     if (call.timeout_ms == 0) {
         return false;
     }
-    if (hti_overload_judge(&e->overload, NULL, &call, now_ms * 1000000) ==
+    if (hti_overload_is_fresh(call.deadline_ns, call.timeout_ms,
+                              now_ms * 1000000)) {
+        if (hti_overload_refuses(shared) &&
+            now_ms * 1000000 < hti_overload_expiry(shared)) {
+            hti_overload_add_fresh(shared, 1);
+            hti_overload_exempt(&e->overload, call.deadline_ns);
+        }
+        shared = NULL;
+    }
+    if (hti_overload_judge(&e->overload, shared, &call, now_ms * 1000000) ==
         HTI_VERDICT_REFUSE) {
         count_refusal(e);
         return true;
@@ -89,11 +107,14 @@ bool hte_shed_ended(struct hte_entity *e,
 {
     if (request->waited_us != 0 && request->shed_ms != 0) {
         struct hti_queued_call call =
-            describe(request, request->deadline_ms == 0);
+            describe(e, request, request->deadline_ms == 0);
 
         call.is_dropped = is_dropped(answer);
-        hti_overload_ended(&e->overload, NULL, &call,
-                           hte_now(e->manager) * 1000000);
+        hti_overload_ended(&e->overload,
+                           call.is_dropped || !request->was_held_up
+                               ? NULL
+                               : &e->type->overload,
+                           &call, hte_now(e->manager) * 1000000);
     }
     if (!is_dropped(answer)) {
         return false;

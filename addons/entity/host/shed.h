@@ -3,7 +3,9 @@
  * an entity at its host.
  *
  * A call then waits again, for a thread.  So the entity's actor judges it once
- * more, with the evidence of its whole type (ht_layer_handle_queued()).
+ * more (ht_layer_handle_queued()).  The entities of a type share their evidence
+ * in both places, because only the manager sees an answer that comes too late
+ * out of its own mailbox.
  *
  * Thread: the manager's. */
 #ifndef HTE_ENTITY_HOST_SHED_H

@@ -329,6 +329,7 @@ struct hte_type {
      * has arrived, some of these pointers may be NULL. */
     struct hte_shard **shards;
     size_t shards_cap;
+    struct hti_overload overload; /* that its entities share: see host/shed.h */
 };
 
 struct hte_clock {
@@ -630,6 +631,7 @@ struct hte_request {
     bool posting; /* it is a post of the entity to itself */
     bool changed; /* it has changed the entity */
     bool in_keys;
+    bool was_held_up; /* see host/shed.c */
     /* The request is begun even if the node link to its front has ended. */
     bool stays;
     /* The answers to earlier requests of its front have been made durable. */
