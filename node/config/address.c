@@ -179,7 +179,9 @@ ht_err hti_address_parse(const char *text,
         host++;
         len -= 2;
     } else if (memchr(host, ':', len) != NULL) {
-        *ret_why = "an IPv6 address with a port is written [v6]:port";
+        *ret_why = strpbrk(host, ", ") != NULL
+                       ? "a peer has one address; add a peer for each"
+                       : "an IPv6 address with a port is written [v6]:port";
         return HT_EINVAL;
     }
     if (len > HTI_HOST_BYTES_MAX) {

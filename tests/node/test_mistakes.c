@@ -146,6 +146,13 @@ TEST(test_a_wrong_cookie_is_a_warning)
     log_expect(&lines, "HT-NODE-UNREACHABLE", "does not know our cookie");
 }
 
+TEST(test_two_addresses_for_one_peer)
+{
+    node = node_start(&config);
+    CHECK_ERR(ht_connect(node, "127.0.0.1:1, 127.0.0.1:2", NULL), HT_EINVAL);
+    check_text(ht_start_error(), "a peer has one address");
+}
+
 TEST(test_an_address_with_a_scheme_and_a_later_success)
 {
     node = node_start(&config);
