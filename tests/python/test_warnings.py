@@ -4,7 +4,7 @@
 import logging
 
 import hardtack
-from support import Case, until
+from support import Case, folder, until
 
 
 class Picky(hardtack.Actor):
@@ -27,3 +27,9 @@ class Warnings(Case):
             await until(lambda: any("refused cast" in line for line in logged.output))
         (line,) = [line for line in logged.output if "refused" in line]
         self.assertIn("note of picky", line)
+
+    async def test_a_call_without_a_link_has_the_error_of_the_dial(self):
+        node = await self.node(peers=[f"unix:{folder()}/nobody"])
+        for proxy in node.actor("picky"), node.group("crew"), node.actor("picky", Picky):
+            with self.assertRaisesRegex(hardtack.NoActor, "last attempt to connect .*nobody"):
+                await proxy.ask(text="")

@@ -192,6 +192,9 @@ def destination(
 def destination_of_all(bridge: Bridge, refs: bytes, /) -> Destination:
     """Returns a destination for casts to all these actors, which are packed with WIRE_REF."""
 
+def unreached(bridge: Bridge, to: Destination, code: int, /) -> bytes:
+    """Has absent peers dialled soon.  Returns why the destination's link is missing, or nothing."""
+
 def locate(bridge: Bridge, to: Destination, /) -> bytes:
     """Identifies an actor that has the destination's service.  It is empty if none is known."""
 

@@ -132,6 +132,15 @@ class Target:
         self._latest = found
         return found
 
+    def _explained(self, error: errors.Error) -> errors.Error:
+        """Adds the last error of a dial, if a missing link is why no actor was found."""
+        if isinstance(error, errors.NoActor | errors.NotConnected):
+            with translated(self.label):
+                why = _native.unreached(self.link.bridge, self.to, errors.number(type(error))).decode(errors="replace")
+            if why:
+                error.args, error.reason = (f"{error} ({why})",), why
+        return error
+
     async def _describe(self, key: bytes) -> ServiceType:
         link, method = self.link, _method(described.Admin, "Describe")
         if self.by_name and not self.label.startswith(("group:", *(FOUND_HERE if key else ()))):
@@ -141,14 +150,14 @@ class Target:
             with translated(self.label):
                 target = {"ref": _native.format_ref(link.bridge, self.to)}
         else:
-            raise errors.NoActor(f"{self.label} has no actor")
+            raise self._explained(errors.NoActor(f"{self.label} has no actor"))
         code, data = await link.ask(CALL, link.destination("hardtack.admin"), method, method.encode_request((), target))
         description = method.decode_reply(data) if not code else None
         if description is None or description.error:
             if description is not None:
                 name = "HT_ENOPROC" if description.error == "HT_ENOENT" else description.error
                 code, data = _native.ERRORS.get(name, (0,))[0], description.reason.encode()
-            raise errors.from_code(code, data, self.label)
+            raise self._explained(errors.from_code(code, data, self.label))
         if not description.service:
             raise errors.Unsupported(f"{self.label} does not describe a service; pass its descriptor as service=")
         found = described.of_description(description)

@@ -212,6 +212,25 @@ PyObject *htpy_locate(PyObject *module, PyObject *args)
                                      ht_ref_is_none(ref) ? 0 : sizeof(ref));
 }
 
+PyObject *htpy_unreached(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const ht_dest *to;
+    const char *why;
+    int err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O&i", htpy_to_bridge, &bridge, htpy_to_dest,
+                          &to, &err) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    why = hti_why_unlinked(bridge->node, (ht_err)err, to);
+    (void)hti_found_nobody(bridge->node);
+    htpy_leave(bridge);
+    return PyBytes_FromString(why);
+}
+
 PyObject *htpy_format_ref(PyObject *module, PyObject *args)
 {
     struct htpy_bridge *bridge;
