@@ -2,6 +2,8 @@
 /* fail.c - ends an actor as failed from any of its callbacks, also from one
  * that cannot return an error.  The bindings of languages that have exceptions
  * need that. */
+#include "actor/fail.h"
+
 #include <hardtack/layer.h>
 
 #include "actor/event/enter.h"
@@ -20,6 +22,16 @@ static uint32_t control_of(const ht_actor *self)
                : HTI_CONTROL_STOP | HTI_CONTROL_FAIL;
 }
 
+ht_err hti_actor_fail_in(ht_actor *self, const char *method, const char *text)
+{
+    if (self->birth == NULL || !self->birth->is_convertible ||
+        self->lifecycle != HTI_LIFECYCLE_STARTING) {
+        hti_log_failure(self, HT_LOG_ERROR, method, text);
+    }
+    return hti_actor_control(self->node, self->self_pid, control_of(self),
+                             HT_EXIT_FAILED, text);
+}
+
 ht_err ht_actor_fail(ht_actor *self, const char *text)
 {
     HTI_ENTER(self);
@@ -27,14 +39,9 @@ ht_err ht_actor_fail(ht_actor *self, const char *text)
     if (self == NULL || text == NULL) {
         return HT_EINVAL;
     }
-    if (self->birth == NULL || !self->birth->is_convertible ||
-        self->lifecycle != HTI_LIFECYCLE_STARTING) {
-        hti_log_failure(self, HT_LOG_ERROR,
-                        hti_is_current(self) && self->served != NULL
-                            ? self->served->variant
-                            : "",
-                        text);
-    }
-    return hti_actor_control(self->node, self->self_pid, control_of(self),
-                             HT_EXIT_FAILED, text);
+    return hti_actor_fail_in(self,
+                             hti_is_current(self) && self->served != NULL
+                                 ? self->served->variant
+                                 : "",
+                             text);
 }

@@ -16,6 +16,16 @@ class Picky(hardtack.Actor):
         raise hardtack.BadArguments(text)
 
 
+class Broken(hardtack.Actor):
+    def work(self) -> None:
+        raise KeyError("broken")
+
+
+class Unready(hardtack.Actor):
+    def on_start(self):
+        raise hardtack.Refused("no database")
+
+
 class Warnings(Case):
     async def test_a_refused_cast_is_a_warning_and_a_refused_call_is_not(self):
         node = await self.node()
@@ -33,3 +43,18 @@ class Warnings(Case):
         for proxy in node.actor("picky"), node.group("crew"), node.actor("picky", Picky):
             with self.assertRaisesRegex(hardtack.NoActor, "last attempt to connect .*nobody"):
                 await proxy.ask(text="")
+
+    async def test_the_end_of_a_child_names_the_method(self):
+        node = await self.node()
+        await node.supervise(hardtack.Child(Broken, name="broken"))
+        with self.assertLogs("hardtack", logging.ERROR) as logged:
+            with self.assertRaises(hardtack.Failed):
+                await node.actor("broken", Broken).work()
+            (line,) = await until(lambda: [line for line in logged.output if "HT-ACTOR-FAILED" in line])
+        self.assertRegex(line, 'actor="broken".*KeyError.*method="work"')
+
+    async def test_a_refusal_in_a_hook_is_a_warning(self):
+        node = await self.node()
+        with self.assertLogs("hardtack", logging.WARNING) as logged:
+            await node.monitor(node.spawn(Unready(), name="unready"))
+        self.assertIn("on_start of unready has failed: Refused: no database", "".join(logged.output))

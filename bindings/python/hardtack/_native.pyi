@@ -242,7 +242,7 @@ def stop_actor(
     """Without a reason, it kills the actor."""
 
 def stop_self(
-    bridge: Bridge, pid: int, reason: str, fails: bool = False, /
+    bridge: Bridge, pid: int, reason: str, failed_in: str | None = None, /
 ) -> None: ...
 def act(
     bridge: Bridge, pid: int, what: int, text: str, to: Destination = ..., /

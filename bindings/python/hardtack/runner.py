@@ -233,7 +233,7 @@ class Runner:
         if not self.ended and (failure := "on_start was cancelled" if hook.cancelled() else hook.result()):
             self._stop_reason = failure
             if self.crashes:
-                self._crash(failure)
+                self._crash("on_start", failure)
         self._room, self._hook = self.served.concurrency, None
         self._pump()
 
@@ -254,7 +254,7 @@ class Runner:
         try:
             await self._call_hook(hook)
         except Exception as error:
-            return self._report(error, hook.__name__)[1]
+            return self._report(error, hook.__name__, is_unheard=True)[1]
         return None
 
     async def _run_on_stop(self) -> None:
@@ -275,11 +275,11 @@ class Runner:
         self._stop_reason = reason.replace("\0", "?").encode(errors="replace").decode()
         self.link.loop.call_soon_threadsafe(self._pump)
 
-    def _crash(self, reason: str) -> None:
+    def _crash(self, method: str, reason: str) -> None:
         """Ends the actor as failed, and does not wait for its other handlers."""
         self._stop_reason = reason
         with contextlib.suppress(_native.Failure):
-            _native.stop_self(self.link.bridge, self.pid, reason, True)
+            _native.stop_self(self.link.bridge, self.pid, reason, method)
 
     # ---- handlers ------------------------------------------------------------
 
@@ -470,24 +470,25 @@ class Runner:
         if is_cancel:
             code, reason = errors.number(errors.Cancelled), ""
         else:
-            code, reason = self._report(error, call.method.attribute, getattr(call.method, "is_cast", False))
+            is_unheard = getattr(call.method, "is_cast", False) and isinstance(error, errors.BadArguments)
+            code, reason = self._report(error, call.method.attribute, is_unheard)
         # A socket whose callback has failed would be readable again at once.
         is_fatal = type(call.method) is Watch or (self.crashes and _is_fault(call, error))
         self._finish(call, kind, code, None, reason.encode())
         if is_fatal and not is_cancel and not self.ended:
-            self._crash(reason)
+            self._crash(call.method.attribute, reason)
         if _ends_the_program(call, error):
             self.link.loop.call_soon(_raise, error)  # This ends asyncio.run(), and so drains the node.
 
-    def _report(self, error: BaseException, attribute: str, is_cast: bool = False) -> tuple[int, str]:
+    def _report(self, error: BaseException, attribute: str, is_unheard: bool = False) -> tuple[int, str]:
         """Logs an exception, and keeps its traceback for the caller."""
         code, reason = errors.to_code(error, f"{self.link.name} #{next(self.link.failures)}")
         frames = error.__traceback__
         while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
             frames = frames.tb_next
         level = logging.INFO if _is_answer(error) else logging.ERROR
-        if is_cast and isinstance(error, errors.BadArguments):
-            level = max(level, logging.WARNING)  # The sender of a cast gets no answer.
+        if is_unheard:
+            level = max(level, logging.WARNING)  # No caller gets the error of a cast or a hook.
         log.log(level, "%s of %s has failed: %s", attribute, self.label, reason, exc_info=(type(error), error, frames))
         text = "".join(traceback.format_exception(type(error), error, frames))
         half = TRACEBACK_CHARACTERS_MAX // 2

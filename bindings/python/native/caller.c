@@ -9,10 +9,12 @@
 #include <hardtack/inspect.h>
 
 #include "actor/ask/dest.h"
+#include "actor/fail.h"
 #include "actor/runtime.h"
 #include "actor/send/absence.h"
 #include "base/data/bytes.h"
 #include "base/text/term_mark.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 #include "typed/service_codec.h"
 
@@ -589,7 +591,8 @@ PyObject *htpy_stop_actor(PyObject *module, PyObject *args)
 
 struct stop {
     struct htpy_letter head;
-    int fails;
+    bool fails;
+    char method[128];
     char reason[];
 };
 
@@ -598,7 +601,7 @@ static ht_err run_stop(ht_actor *self, void *letter)
     const struct stop *stop = letter;
 
     (void)(stop->fails
-               ? ht_actor_fail(self, stop->reason)
+               ? hti_actor_fail_in(self, stop->method, stop->reason)
                : ht_stop(ht_actor_node(self), ht_self(self), stop->reason));
     ht_letter_free(letter);
     return HT_OK;
@@ -612,18 +615,20 @@ PyObject *htpy_stop_self(PyObject *module, PyObject *args)
     unsigned long long pid;
     const char *reason;
     struct stop *letter;
-    int fails = 0;
+    const char *method = NULL;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&Ks|p", htpy_to_bridge, &bridge, &pid,
-                          &reason, &fails)) {
+    if (!PyArg_ParseTuple(args, "O&Ks|z", htpy_to_bridge, &bridge, &pid,
+                          &reason, &method)) {
         return NULL;
     }
     letter = ht_letter_new(sizeof(*letter) + strlen(reason) + 1);
     if (letter == NULL) {
         return PyErr_NoMemory();
     }
-    letter->fails = fails;
+    letter->fails = method != NULL;
+    (void)hti_utf8_format(letter->method, sizeof(letter->method), "%s",
+                          method != NULL ? method : "");
     memcpy(letter->reason, reason, strlen(reason) + 1);
     return htpy_send(bridge, pid, &letter->head, run_stop, ht_letter_free);
 }
