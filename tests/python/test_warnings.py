@@ -2,6 +2,7 @@
 """Failures and refused casts of Python actors reach the log once."""
 
 import logging
+from unittest import mock
 
 import hardtack
 from support import Case, folder, until
@@ -58,3 +59,13 @@ class Warnings(Case):
         with self.assertLogs("hardtack", logging.WARNING) as logged:
             await node.monitor(node.spawn(Unready(), name="unready"))
         self.assertIn("on_start of unready has failed: Refused: no database", "".join(logged.output))
+
+    async def test_failures_have_a_limited_rate_and_are_counted(self):
+        node = await self.node()
+        broken = node.actor(node.spawn(Broken()), Broken)
+        with self.assertLogs("hardtack", logging.ERROR) as logged:
+            for now in [1] * 23 + [2]:
+                with mock.patch("hardtack.logs.monotonic", return_value=now), self.assertRaises(hardtack.Failed):
+                    await broken.work()
+        self.assertEqual(len(logged.output), 21)
+        self.assertIn("left_out=3", logged.output[-1])

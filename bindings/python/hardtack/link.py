@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from . import _native, described, errors, exits, schema
+from . import _native, described, errors, exits, logs, schema
 from .service import MethodType, ServiceType, warn_of_excluded
 
 if TYPE_CHECKING:
@@ -250,6 +250,8 @@ class Link:
             collections.OrderedDict()
         )  # by reason
         self.failures = itertools.count(1)
+        # Each method and class of exception has a limit, so that a frequent failure does not hide a rare one.
+        self.log_limits: dict[tuple[str, str], logs.Limit] = collections.defaultdict(logs.Limit)
         self.stopped = asyncio.Event()
         self._futures: dict[int, Answer] = {}
         self._tokens = itertools.count(1)

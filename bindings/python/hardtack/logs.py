@@ -10,11 +10,29 @@ import selectors
 import sys
 import threading
 import traceback
+from time import monotonic
 
 from . import _native
 
 LEVELS = (logging.NOTSET, logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)  # by ht_log_level
+LINES_MAX = 20  # of one kind in a second
 log = logging.getLogger("hardtack")
+
+
+class Limit:
+    """Limits the rate of one kind of line."""
+
+    def __init__(self) -> None:
+        self._end, self._count = 0.0, 0
+
+    def admit(self) -> int | None:
+        """Returns None if this line must be left out, and otherwise how many were left out before it."""
+        left_out = 0
+        if (now := monotonic()) >= self._end:
+            left_out = max(0, self._count - LINES_MAX)
+            self._end, self._count = now + 1, 0
+        self._count += 1
+        return left_out if self._count <= LINES_MAX else None
 
 
 class _Reader:

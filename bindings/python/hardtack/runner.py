@@ -489,7 +489,10 @@ class Runner:
         level = logging.INFO if _is_answer(error) else logging.ERROR
         if is_unheard:
             level = max(level, logging.WARNING)  # No caller gets the error of a cast or a hook.
-        log.log(level, "%s of %s has failed: %s", attribute, self.label, reason, exc_info=(type(error), error, frames))
+        limit = self.link.log_limits[attribute, type(error).__name__]
+        if log.isEnabledFor(level) and (left_out := limit.admit()) is not None:
+            why = f"{reason} left_out={left_out}" if left_out else reason
+            log.log(level, "%s of %s has failed: %s", attribute, self.label, why, exc_info=(type(error), error, frames))
         text = "".join(traceback.format_exception(type(error), error, frames))
         half = TRACEBACK_CHARACTERS_MAX // 2
         text = text if len(text) <= 2 * half else f"{text[:half]}\n...\n{text[-half:]}"
