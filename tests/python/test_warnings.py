@@ -69,3 +69,20 @@ class Warnings(Case):
                     await broken.work()
         self.assertEqual(len(logged.output), 21)
         self.assertIn("left_out=3", logged.output[-1])
+
+    async def test_idempotent_needs_tries(self):
+        node = await self.node()
+        hardtack.arguments.warn_once.cache_clear()
+        with self.assertNoLogs("hardtack", logging.WARNING):
+            node.actor("picky", idempotent=True, tries=1)
+        with self.assertLogs("hardtack", logging.WARNING) as logged:
+            node.actor("picky", idempotent=True)
+            node.group("crew", idempotent=True)
+        self.assertEqual("".join(logged.output).count("set tries"), 1)
+
+    async def test_the_level_debug_needs_a_logger_that_shows_it(self):
+        hardtack.arguments.warn_once.cache_clear()
+        for level, count in (logging.DEBUG, 0), (logging.WARNING, 1):
+            with self.assertLogs("hardtack", level) as logged:
+                await self.node(log_level="debug")
+            self.assertEqual("".join(logged.output).count("log_level has no effect"), count)

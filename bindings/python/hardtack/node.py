@@ -7,6 +7,7 @@ import contextlib
 import datetime
 import functools
 import json
+import logging
 import os
 import signal
 import socket
@@ -28,6 +29,7 @@ from . import (
     watches,
 )
 from .actors import Actor, Entity, Served, cast, kind_of, shape_of, warn_of_no_effect
+from .arguments import warn_once
 from .carried import CarriedRunner
 from .changes import Feed, Follower, MemberChange, NodeChange
 from .exits import Exit, exit_of
@@ -212,6 +214,8 @@ class Node:
             raise RuntimeError("a node can be started only once")
         is_subprocess = PARENT_VARIABLE in os.environ
         logs.start()
+        if ("log", "level", "debug") in self._settings and not logs.log.isEnabledFor(logging.INFO):
+            warn_once("The setting log_level has no effect; call logging.basicConfig(level=logging.DEBUG).")
         try:
             link = self._opened = Link(
                 self._path, self._settings, timeout_ms(self.stuck_after)
@@ -476,7 +480,7 @@ class Node:
         *,
         service: Any = None,
         timeout: Seconds | None = None,
-        tries: int = 1,
+        tries: int | None = None,
         idempotent: bool = False,
     ) -> Proxy:
         fixed: ServiceType | None = None
@@ -484,6 +488,10 @@ class Node:
             fixed = shape_of(service).service
         elif service is not None:
             fixed = described.of_protobuf(service)
+        if tries is None:
+            tries = 1
+            if idempotent:
+                warn_once("The option idempotent has no effect; set tries.")
         if type(tries) is not int or not 1 <= tries < INFINITE:
             raise ValueError(f"tries must be a positive int, not {tries!r}")
         retry = RETRY_LOST if idempotent else 0
