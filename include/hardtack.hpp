@@ -250,6 +250,35 @@ struct caught {
     bool expected = false;
 };
 
+/* Logs the error of a cast.  A peer can cause it, so at most 20 lines come in a
+ * second. */
+inline void
+log_refusal(ht_actor *actor, const caught &e, const char *method) noexcept
+{
+    constexpr unsigned lines_max = 20;
+    static std::mutex mutex;
+    static uint64_t start_ms;
+    static unsigned count;
+    std::unique_lock<std::mutex> lock(mutex);
+    const uint64_t now_ms = ht_now_ms(ht_actor_node(actor));
+    unsigned left_out = 0;
+
+    if (now_ms - start_ms >= 1000) {
+        left_out = count > lines_max ? count - lines_max : 0;
+        start_ms = now_ms;
+        count = 0;
+    }
+    if (++count > lines_max) {
+        return;
+    }
+    lock.unlock();
+    ht_node_log(ht_actor_node(actor), HT_LOG_WARN, "CXX-EXCEPTION",
+                "err=%s text=%s pid=%llu method=%s left_out=%u",
+                ht_errname(e.code), e.text,
+                static_cast<unsigned long long>(ht_self(actor).pid), method,
+                left_out);
+}
+
 /* Makes the current exception the answer to a call, or to a cast. */
 inline void
 answer(ht_actor *actor, ht_call call, const char *method = "") noexcept
@@ -259,10 +288,7 @@ answer(ht_actor *actor, ht_call call, const char *method = "") noexcept
     if (call.id != 0) {
         ht_reply_error(actor, call, e.code, e.text);
     } else if (e.expected) {
-        ht_node_log(ht_actor_node(actor), HT_LOG_WARN, "CXX-EXCEPTION",
-                    "err=%s text=%s pid=%llu method=%s", ht_errname(e.code),
-                    e.text, static_cast<unsigned long long>(ht_self(actor).pid),
-                    method);
+        log_refusal(actor, e, method);
     }
     if (!e.expected) {
         ht_actor_fail(actor, e.text);

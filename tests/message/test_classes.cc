@@ -307,6 +307,32 @@ void test_methods(ht::node &node, bool waits)
                : "HT_EFAILED: this actor or thread cannot wait for an answer");
 }
 
+void test_refused_casts_have_a_limited_rate(ht_config config)
+{
+    static std::atomic<uint64_t> lines;
+
+    config.log = [](ht_log_level, const char *id, const char *, void *) {
+        lines += std::string(id) == "CXX-EXCEPTION";
+    };
+    ht::node node(config);
+    const uint64_t start_ms = ht_now_ms(node);
+
+    the_node = node;
+    const ht_ref ref =
+        node.spawn<Counter>(ht_actor_spec{}, service, std::make_unique<int>(0));
+
+    for (int i = 0; i < 200; i++) {
+        stub_of(ref).cast(classes__counter__tell, order("refuse"));
+    }
+    add(ref);
+    const uint64_t periods = (ht_now_ms(node) - start_ms) / 1000 + 2;
+
+    EXPECT(lines >= 20 && lines <= 20 * periods ? "limited"
+                                                : std::to_string(lines),
+           "limited");
+    the_node = nullptr;
+}
+
 void test_ends(ht::node &node, bool waits)
 {
     ht_actor_spec spec = {};
@@ -537,6 +563,7 @@ int main()
     if (pipe(ready) != 0 || write(ready[1], "x", 1) != 1) {
         return 1;
     }
+    test_refused_casts_have_a_limited_rate(config);
     ht::node first(config), node = std::move(first);
 
     the_node = node;
