@@ -12,6 +12,7 @@
 
 #include "base/data/bytes.h"
 
+#define LOAD              3 /* entries for each bucket, from which a table doubles */
 #define GROWTH            8
 #define EARLY_BUCKETS_MAX 16384 /* 256 KiB; from there uthash's rule holds */
 
@@ -41,14 +42,16 @@ static void split(UT_hash_table *table)
     }
 }
 
-bool hti_table_grow(UT_hash_table *table)
+static bool is_doubling(const UT_hash_table *table)
+{
+    return table->num_buckets != 1u << table->log2_num_buckets;
+}
+
+static bool grow(UT_hash_table *table)
 {
     unsigned count = table->num_buckets;
 
-    if (count / GROWTH >= table->num_items) {
-        return false;
-    }
-    if (count == 1u << table->log2_num_buckets) {
+    if (!is_doubling(table)) {
         UT_hash_bucket *buckets =
             reallocarray(table->buckets, count, 2 * sizeof(*buckets));
 
@@ -64,6 +67,13 @@ bool hti_table_grow(UT_hash_table *table)
     return true;
 }
 
+bool hti_table_grow(UT_hash_table *table)
+{
+    return (is_doubling(table) ||
+            table->num_items / LOAD >= table->num_buckets) &&
+           grow(table);
+}
+
 bool hti_in_growing_table(const struct UT_hash_handle *hh)
 {
     UT_hash_table *table = hh->tbl;
@@ -71,7 +81,8 @@ bool hti_in_growing_table(const struct UT_hash_handle *hh)
     if (table == NULL || table->num_items < table->num_buckets) {
         return table != NULL;
     }
-    while (table->num_buckets < EARLY_BUCKETS_MAX && hti_table_grow(table)) {
+    while (table->num_buckets < EARLY_BUCKETS_MAX &&
+           table->num_buckets < GROWTH * table->num_items && grow(table)) {
     }
     return true;
 }
