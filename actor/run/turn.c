@@ -534,9 +534,8 @@ end_unusual_turn(struct hti_sched *s, ht_actor *a, unsigned n)
     unsigned more = 0;
 
     end_slice(a, n);
-    let_go(a, n == 0 || hti_thread.lost != NULL
-                  ? HTI_PLACE_BUSY
-                  : hti_share_end_slice(s, a, n, has_answer(a)));
+    let_go(a, n == 0 ? HTI_PLACE_BUSY
+                     : hti_share_end_slice(s, a, n, has_answer(a)));
     hti_slice_forget();
     if (hti_thread.sends >= HTI_TURN_SENDS_MAX && hti_thread.receiver != a) {
         more = catch_up(s);

@@ -66,7 +66,10 @@ enum hti_place hti_share_end_slice(struct hti_sched *s,
     int64_t slice_ns = (int64_t)MIN(hti_thread.round.slice_ns, SLICE_MAX_NS);
     unsigned others = atomic_load(&s->queued);
 
-    if (hti_place_of(a) == HTI_PLACE_AHEAD) {
+    if (hti_thread.apart) {
+        atomic_store(&share->apart_ns, slice_ns);
+    }
+    if (hti_thread.lost != NULL || hti_place_of(a) == HTI_PLACE_AHEAD) {
         return HTI_PLACE_BUSY;
     }
     if (hti_place_of(a) != HTI_PLACE_FRONT) {
@@ -81,6 +84,10 @@ enum hti_place hti_share_end_slice(struct hti_sched *s,
     share->backlog -= items;
     if (others == 0 || (share->backlog <= 0 && !has_more) || !may_go_on(s, a)) {
         return HTI_PLACE_BUSY;
+    }
+    /* Settled actors wait for each other even after a handoff. */
+    if (a->settled) {
+        share->left_ns += atomic_exchange(&share->apart_ns, 0);
     }
     /* The slice has been counted as a gain, and is a cost instead. */
     share->spare_ns = MAX(share->spare_ns - 2 * slice_ns, 0);

@@ -13,7 +13,8 @@
  * The turns that run in order also earn the time in which quick actors may pass
  * busy ones (run_queue.h).  So the busy ones keep three quarters of the thread.
  *
- * Only the thread that runs the scheduler may use this. */
+ * Only the thread that runs the scheduler may use this.  A thread that has lost
+ * it still ends its slice. */
 #ifndef HTI_ACTOR_SCHED_SHARE_H
 #define HTI_ACTOR_SCHED_SHARE_H
 

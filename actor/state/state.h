@@ -112,6 +112,9 @@ struct hti_share {
     int64_t spare_ns;  /* for turns that go on with a backlog */
     int64_t mean_ns;   /* of the first slices of busy actors' recent turns */
     int64_t left_ns, backlog; /* what is left of the turn that goes on */
+    /* How long a settled actor's callback has taken that has lost the
+     * scheduler. The thread of that callback writes it. */
+    _Atomic int64_t apart_ns;
 };
 
 /* What was waiting when a poll began: see run/poll.h. */

@@ -110,7 +110,7 @@ static void start_node(unsigned scheds)
     ops.now_ns = read_clock;
     config.host = &ops;
     config.scheds = scheds;
-    config.single_threaded = false;
+    config.single_threaded = scheds == 1;
     in_callback = NULL;
     firing_ns = 0;
     CHECK_OK(hti_rt_new(&config, &node));
@@ -320,6 +320,28 @@ TEST(test_a_burst_is_handled_before_the_settled_actor_that_it_wakes)
     start_as(&one, (struct worker){.ns = JOB_NS, .tells = &two}, settled);
     tell(&one, 16);
     run_until(&two, 1);
+    assert_int_equal(one.handled, 16);
+}
+
+static void lose_scheduler(void)
+{
+    in_callback = NULL;
+    hti_sched_lose(node);
+}
+
+/* With many clients, the gateway's writes take long enough for a handoff. */
+TEST(test_a_settled_actor_gets_as_long_as_one_that_has_lost_the_scheduler)
+{
+    const ht_actor_spec settled = {.scheduler = 1};
+
+    hti_rt_free(node);
+    start_node(1);
+    start_as(&two, (struct worker){.ns = 80000000}, settled);
+    start_as(&one, (struct worker){.ns = 4000000, .tells = &two}, settled);
+    tell(&two, 1);
+    tell(&one, 16);
+    in_callback = lose_scheduler;
+    run_until(&two, 2);
     assert_int_equal(one.handled, 16);
 }
 
