@@ -437,8 +437,19 @@ static void let_go(ht_actor *a, enum hti_place place)
     }
 }
 
+/* Returns whether the next item is a reply or a signal.  The load does not
+ * count these, but an actor must keep up with them too. */
+static bool has_answer(ht_actor *a)
+{
+    const struct hti_item *item =
+        a->has_inbox ? NULL : hti_item_of(hti_mpsc_first(&a->mailbox));
+
+    return item != NULL &&
+           (item->kind == HTI_ITEM_REPLY || item->kind == HTI_ITEM_SIGNAL);
+}
+
 /* Ends a slice in which n items were handled. */
-static void end_slice(ht_actor *a, unsigned n)
+static void end_slice(struct hti_sched *s, ht_actor *a, unsigned n)
 {
     /* A turn without an item may have run init or terminate. */
     if (n == 0) {
@@ -452,6 +463,9 @@ static void end_slice(ht_actor *a, unsigned n)
         !hti_thread.apart) {
         stay(a);
     }
+    let_go(a, n == 0 ? HTI_PLACE_BUSY
+                     : hti_share_end_slice(s, a, n, has_answer(a)));
+    hti_slice_forget();
 }
 
 static HTI_RARE void begin_unusual_turn(struct hti_sched *s, ht_actor *a)
@@ -494,9 +508,7 @@ hti_run_actor(struct hti_sched *s, ht_actor *a, unsigned limit)
     hti_thread.sends = 0;
     begin_turn(s, a);
     n = handle_some(a, limit, &turns);
-    end_slice(a, n);
-    let_go(a, HTI_PLACE_BUSY);
-    hti_slice_forget();
+    end_slice(s, a, n);
     return n;
 }
 
@@ -515,17 +527,6 @@ static unsigned catch_up(struct hti_sched *s)
     return hti_run_actor(s, a, 2 * hti_thread.sends);
 }
 
-/* Returns whether the next item is a reply or a signal.  The load does not
- * count these, but an actor must keep up with them too. */
-static bool has_answer(ht_actor *a)
-{
-    const struct hti_item *item =
-        a->has_inbox ? NULL : hti_item_of(hti_mpsc_first(&a->mailbox));
-
-    return item != NULL &&
-           (item->kind == HTI_ITEM_REPLY || item->kind == HTI_ITEM_SIGNAL);
-}
-
 /* Ends a turn that needs more than giving up the slot.  Returns how much of the
  * budget it has used, apart from its n items. */
 static HTI_RARE unsigned
@@ -533,10 +534,7 @@ end_unusual_turn(struct hti_sched *s, ht_actor *a, unsigned n)
 {
     unsigned more = 0;
 
-    end_slice(a, n);
-    let_go(a, n == 0 ? HTI_PLACE_BUSY
-                     : hti_share_end_slice(s, a, n, has_answer(a)));
-    hti_slice_forget();
+    end_slice(s, a, n);
     if (hti_thread.sends >= HTI_TURN_SENDS_MAX && hti_thread.receiver != a) {
         more = catch_up(s);
     }

@@ -258,6 +258,7 @@ bool hti_queue_take(struct hti_sched *s, ht_actor *a)
         if (taken) {
             STAILQ_REMOVE(lists[i], a, ht_actor, run_entry);
             count(s, lists[i], a, -1);
+            set_ticket(a, 0, HTI_PLACE_AHEAD);
         }
     }
     hti_spin_unlock(&s->lock);
