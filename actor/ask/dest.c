@@ -244,6 +244,12 @@ aim_by_name(ht_node *node, const ht_dest *d, struct hti_view *view)
     struct hti_view found;
     ht_err err = hti_view_of_name(node, d->node, d->name, "", NULL, 0, &found);
 
+    /* A bare name needs no parsing, and no second look on this node. */
+    if (err == HT_ENOPROC && d->node == NULL &&
+        strpbrk(d->name, ":/") == NULL) {
+        return aim_at(node, hti_dir_find_remote(node->directory, NULL, d->name),
+                      view);
+    }
     if (err == HT_OK && d->node == NULL &&
         hti_guest_yields(node, d->name, (ht_ref){found.node, found.to})) {
         err = HT_ENOPROC;
