@@ -367,7 +367,9 @@ TEST(test_a_full_table_grows_unless_half_of_it_is_gone)
 {
     const ht_actor *callee = hti_actor_find(node, a.ref.pid);
 
-    keep_calls(1, 16);
+    keep_calls(1, 1);
+    CHECK(callee->answers_cap == 1);
+    keep_calls(2, 16);
     gone_below = 9;
     hti_rt_node_down(node, PEER, HT_EIO);
     keep_calls(17, 24);
