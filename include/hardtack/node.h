@@ -271,7 +271,10 @@ typedef struct ht_config {
      * guess, because the command `hardtack cookie` did not generate it. */
     bool weak_cookie;
     /* If true, the node derives its keys from the cookie (the shared secret) by
-     * a faster but less secure method.  Use this only in tests. */
+     * a fast hash, which saves 64 MiB at the start but makes a weak cookie easy
+     * to guess.  Tests and small devices may use it, if all nodes do.  Each
+     * cookie, those of roles too, must then come from `hardtack cookie` or
+     * `openssl rand`, and never be the hash of a password. */
     bool fast_kdf;
 
     ht_encryption encryption;
