@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* link.c - actors on two nodes in two processes over loopback.
  *
- *   link rpc SIZE SECONDS ENC WAIT CALLERS   p50 p99 in us, calls/s
- *   link paced RATE SECONDS ENC              RATE calls of 64 B a second, at
- * even intervals: the processor time of both nodes in % of a core, and p50 link
- * cast SIZE SECONDS ENC               messages/s, every one counted, its number
- * and its end checked link beside SIZE SECONDS ENC WORK        a call of 64 B
- * beside casts of SIZE that fill the link to an actor that works WORK us for
- * each: p50 and p99 in us, casts/s, and their share of the rate alone link
- * connect COUNT ENC                   dial until ready: p50 in us link memory
- * PEERS ENC                    resident bytes a connected peer
+ * - `link rpc SIZE SECONDS ENC WAIT CALLERS` prints p50 and p99 in us, and the
+ *   calls a second.
+ * - `link paced RATE SECONDS ENC` makes RATE calls of 64 B a second at even
+ *   intervals.  It prints the processor time of both nodes in % of a core.
+ * - `link cast SIZE SECONDS ENC` prints the messages a second.  The receiver
+ *   counts them, and checks the number and the end of each.
+ * - `link beside SIZE SECONDS ENC WORK` makes calls of 64 B beside casts that
+ *   fill the link, and whose receiver works WORK us for each.  It also prints
+ *   the rate of the casts over the rate that they have alone.
+ * - `link connect COUNT ENC` prints the time from a dial until it is ready.
+ * - `link memory PEERS ENC` prints the resident bytes for a connected peer.
  *
  * ENC: none or cookie for TCP, unix or unix-cookie for a Unix socket, or socket
  * for a Unix socket without shared memory.  WAIT: default, spin (poll before

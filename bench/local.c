@@ -15,6 +15,7 @@
  *   local straight SECONDS CALLS   so many calls for each message, by callbacks
  *                                  and by a handler that waits: ns a call
  *   local idle COUNT               so many actors started: s, bytes each
+ *   local used COUNT               their bytes when called, named and grouped
  *   local cancel COUNT             one of so many timers cancelled: ns
  *   local demonitor COUNT          one of so many monitors removed: ns with
  *                                  empty caches, if it was just made, and if
@@ -519,6 +520,37 @@ static void run_idle(unsigned count)
            (double)(resident(getpid()) - before) / count);
 }
 
+/* Prints the memory of an actor after each further step of its usual use. */
+static void run_used(unsigned count)
+{
+    static const ht_behavior behavior = {.handle = echo};
+    static const char *const steps[] = {"called", "named", "member"};
+    ht_ref *refs =
+        memset(malloc(count * sizeof(*refs)), 1, count * sizeof(*refs));
+    long before = resident(getpid());
+    char name[32];
+    ht_reply reply;
+
+    for (size_t step = 0; step < 3; step++) {
+        for (unsigned i = 0; i < count; i++) {
+            if (step == 0) {
+                refs[i] = spawn(&behavior, NULL, 0);
+                must(ht_call_wait(node, refs[i], "echo", NULL, 0, 0, &reply),
+                     "call");
+                ht_reply_fini(&reply);
+            } else if (step == 1) {
+                snprintf(name, sizeof(name), "user%u", i);
+                must(ht_register(node, name, refs[i]), "name");
+            } else {
+                must(ht_group_join(node, NULL, "users", refs[i]), "join");
+            }
+        }
+        printf("bytes_%s=%.0f\n", steps[step],
+               (double)(resident(getpid()) - before) / count);
+    }
+    free(refs);
+}
+
 /* ---- one of many timers or monitors ---------------------------------------
  */
 
@@ -635,6 +667,8 @@ int main(int argc, char **argv)
         run_straight(seconds, n);
     } else if (argc == 3 && strcmp(what, "idle") == 0) {
         run_idle((unsigned)seconds);
+    } else if (argc == 3 && strcmp(what, "used") == 0) {
+        run_used((unsigned)seconds);
     } else if (argc == 3 && strcmp(what, "cancel") == 0) {
         run_once(&timers, (size_t)seconds);
     } else if (argc == 3 && strcmp(what, "demonitor") == 0) {
@@ -642,7 +676,7 @@ int main(int argc, char **argv)
     } else {
         fprintf(stderr, "usage: local pingpong SECONDS | ring SECONDS TOKENS | "
                         "fanin|second SECONDS SENDERS [STEPS] | call SECONDS | "
-                        "idle COUNT | straight SECONDS CALLS | "
+                        "idle|used COUNT | straight SECONDS CALLS | "
                         "cancel COUNT | demonitor COUNT\n");
         return 2;
     }

@@ -4,6 +4,7 @@
 Importing this file also makes tests/harness and tests/system importable.
 """
 import argparse
+import json
 import os
 import re
 import subprocess
@@ -26,6 +27,7 @@ def parser_with(rounds: int | None, parts: Collection[str] | None = None) -> arg
     """
     parser = argparse.ArgumentParser(description=sys.modules["__main__"].__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default="build/debug")
+    parser.add_argument("--alone", action="store_true", help="leave the other systems out")
     if rounds:
         parser.add_argument("--rounds", type=int, default=rounds)
     if parts != ():
@@ -66,12 +68,21 @@ def short(value: float) -> str:
     return f"{value / 1e3:.{0 if value >= 1e5 else 1}f}k" if value >= 1e4 else f"{value:.4g}"
 
 
+def record(title: str, unit: str, name: str, value: float) -> None:
+    """Passes a figure to bench/compare, if that has started this script."""
+    if path := os.environ.get("BENCH_RECORD"):
+        with open(path, "a", encoding="utf-8") as file:
+            print(json.dumps([title, unit, name, value]), file=file)
+
+
 def show(title: str, unit: str, values: Mapping[str, Sequence[float]], pairs: Iterable[tuple[str, str]] | None = None) -> None:
     """Prints the median of each contestant, and for each pair the median of its ratios within a round.  bench/plot reads this.
 
     Without `pairs`, the first contestant is compared with each of the others.
     """
     names = list(values)
+    for name in names:
+        record(title, unit, name, median(values[name]))
     ratios = [f"{a}/{b} {median(x / y for x, y in zip(values[a], values[b])):.2f}"
               for a, b in pairs or [(names[0], other) for other in names[1:]] if a in values and b in values and all(values[b])]
     medians = [f"{name} {short(median(values[name]))}" for name in names]

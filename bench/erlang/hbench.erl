@@ -202,10 +202,11 @@ rpc_loop(To, X, Start, End, Acc) ->
     end.
 
 cast_loop(To, M, End, N) ->
-    cast_some(To, M, 100),
+    K = min(100, 1 + 8000000 div erlang:external_size(M)),
+    cast_some(To, M, K),
     case now_us() >= End of
-        true -> N + 100;
-        false -> cast_loop(To, M, End, N + 100)
+        true -> N + K;
+        false -> cast_loop(To, M, End, N + K)
     end.
 
 cast_some(_, _, 0) -> ok;

@@ -15,6 +15,7 @@ timeout 60 "$bench/distance" group 100 remote
 timeout 60 "$bench/mesh" group 20 0.02
 timeout 60 "$bench/groups" 2 100
 timeout 60 "$bench/local" pingpong 0.05
+timeout 60 "$bench/local" used 10
 timeout 60 "$bench/local" fanin 0.05 2
 timeout 60 "$bench/crowd" skynet 1000
 timeout 60 "$bench/crowd" beside 0.02
