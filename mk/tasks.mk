@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Demonstrations, benchmarks, packages, and the upkeep of the sources.
 
-.PHONY: setup demo tour demo-kv chat auction jobs elixir erlang docs site debian12 debian13 arm64 newest bench format lint deb image manifests compile_commands.json
+.PHONY: setup demo tour demo-kv chat auction jobs elixir erlang docs site debian12 debian13 arm64 newest bench bench-compare format lint deb image manifests compile_commands.json
 
 FILES = $(shell git ls-files '*.[ch]' '*.cc' '*.hpp')
 
@@ -71,9 +71,14 @@ newest: ## releasing: build and test with the newest libraries of conda-forge, a
 	$(Q)scripts/with-newest --openssl scripts/build BUILD=build/newest-openssl CFLAGS=-O0 build/newest-openssl/libhardtack.so.$(VERSION)
 	$(Q)scripts/with-newest --openssl scripts/pytest --build=build/newest-openssl $(patsubst %,tests/node/test_%.c,tls revoke start)
 
+bench-compare: ## releasing: report each row of the benchmarks beside the last two releases
+	$(BUILD_GOALS) all python $(PLUGINS) $(BENCH_BINS) $(TOOLS)
+	$(Q)bench/compare --build $(BUILD)
+
 bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(BUILD_GOALS) tests $(BENCH_BINS)
-	$(Q)bench/run --build $(BUILD)
+	$(Q)bash -o pipefail -c 'bench/run --build $(BUILD) | tee $(BUILD)/bench/results'
+	$(Q)bench/plot $(BUILD)/bench <$(BUILD)/bench/results
 	$(Q)$(BUILD)/bench/attach 20
 	$(Q)bench/run-crowd --build $(BUILD)
 	$(Q)bench/run-groups --build $(BUILD)

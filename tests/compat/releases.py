@@ -86,8 +86,8 @@ def _unpack(commit: str, root: Path) -> None:
     shutil.copytree(ROOT / "build/deps", root / "build/deps")
 
 
-def build(release: Release, cache: Path) -> Tree:
-    """Builds the release from the history, unless the cache has it."""
+def build(release: Release, cache: Path, needed: str = NEEDED, cflags: str = "-O0") -> Tree:
+    """Builds the release from the history, unless the cache has it.  `needed` is a rule for the target "compared"."""
     found = run("git", "rev-parse", "--verify", "--quiet", release.commit + "^{commit}", cwd=ROOT)
     if not found.ok:
         raise Skipped(f"the history lacks {release.commit}; `git fetch --unshallow` gets it")
@@ -99,9 +99,9 @@ def build(release: Release, cache: Path) -> Tree:
             if release.is_first and not run("pkg-config", "inih").ok:
                 raise Skipped(f"{release.commit} needs libinih-dev to build")
             _unpack(release.commit, root)
-            (root / "needed.mk").write_text(NEEDED)
+            (root / "needed.mk").write_text(needed)
             made = run("make", "-f", "Makefile", "-f", "needed.mk", f"-j{len(os.sched_getaffinity(0))}", "compared",
-                       "BUILD=build/debug", "CC=gcc", "CFLAGS=-O0", "SAN=", "WERROR=", "WARN=", cwd=root, limit_s=1500)
+                       "BUILD=build/debug", "CC=gcc", f"CFLAGS={cflags}", "SAN=", "WERROR=", "WARN=", cwd=root, limit_s=1500)
             if not made.ok:
                 raise Failed(f"{release.commit} does not build: {made.err[-1000:]}")
             (root / "built").touch()
