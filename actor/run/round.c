@@ -63,7 +63,7 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
 {
     uint64_t turns =
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
-    uint64_t now_ns;
+    uint64_t now_ns, previous_ns = s->now_ns;
     unsigned passing;
     bool more;
 
@@ -76,6 +76,10 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     now_ns = fire_deadlines(s);
     hti_steal_pass_wake_on(s);
     s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
+    if (passing > 0) {
+        hti_share_favour_urgent(s, previous_ns, now_ns);
+    }
+    s->lets_pass = true; /* That holds if this thread loses the scheduler. */
     if (budget > 0) {
         budget += s->extra_budget;
         s->extra_budget = 0;

@@ -193,6 +193,9 @@ static ht_actor *shift(struct hti_sched *s, bool has_credit, bool *ret_passes)
     if (urgent != NULL && s->passing > 0) {
         s->passing--;
         a = urgent;
+    } else if (urgent != NULL &&
+               hti_thread.round.timed_ns < s->share.urgent_until_ns) {
+        a = urgent;
     } else if (has_credit) {
         a = older_of(STAILQ_FIRST(&s->quick),
                      older_of(if_quick(staying), if_quick(urgent)));

@@ -21,8 +21,22 @@
 
 void hti_share_reset(struct hti_sched *s)
 {
+    s->share.urgent_until_ns = 0;
     s->share.credit_ns = -(int64_t)HTI_ROUND_NS;
     s->share.spare_ns = MAX(s->share.spare_ns, SPARE_NS);
+}
+
+void hti_share_favour_urgent(struct hti_sched *s,
+                             uint64_t previous_ns,
+                             uint64_t now_ns)
+{
+    uint64_t since_ns = MAX(previous_ns, s->share.urgent_until_ns);
+
+    if (now_ns > since_ns + HTI_ROUND_NS) {
+        s->share.urgent_until_ns =
+            now_ns +
+            MIN(now_ns - since_ns - HTI_ROUND_NS, SLICE_MAX_NS) / PASS_PRICE;
+    }
 }
 
 void hti_share_count(struct hti_sched *s, uint64_t ns, bool has_passed)
