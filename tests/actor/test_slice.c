@@ -497,12 +497,12 @@ TEST(test_a_system_actor_keeps_up_beside_slow_callbacks)
     start_crowd(CROWD, (struct worker){.ns = 80000000, .repeats = true});
     start_as(&one, (struct worker){.ns = 5000},
              (ht_actor_spec){.system = true});
-    tell(&one, 1000);
+    tell(&one, 2000);
     handled = 0;
     while (one.handled < 1000) {
         round_on(0);
     }
-    CHECK(handled - one.handled <= 2);
+    assert_int_equal(handled - one.handled, 1);
 }
 
 TEST(test_settled_system_actors_wait_like_the_others)
