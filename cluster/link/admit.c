@@ -727,10 +727,11 @@ static void leave_tables(struct hti_cluster *c,
 /* Returns whether a member is lost, although neither side has meant to end the
  * link.  Only a link that can resume announces each end.  With others, such as
  * those to Rust and Erlang, it is normal that the connection closes. */
-static bool is_lost_without_notice(const struct hti_link *link, ht_err err)
+static bool is_lost_without_notice(struct hti_link *link, ht_err err)
 {
     return !link->hidden && !link->has_role && !link->leaving &&
            !link->peer_ends && err != HT_ECLOSED && err != HT_EDUPLICATE &&
+           hti_link_close_why(link) != HT_ECLOSED &&
            (link->outlives || err == HT_ETIMEDOUT);
 }
 

@@ -113,6 +113,20 @@ TEST(test_a_lost_member_gets_a_warning_and_a_lost_client_none)
     }
 }
 
+TEST(test_a_node_that_ends_a_broken_link_itself_does_not_warn)
+{
+    struct pipe_node *b;
+
+    begin(1, "b:1", true);
+    b = pipe_start(w, "b", NULL);
+    pipe_run(w, 1000);
+    pipe_set_latency(w, 500);
+    pipe_break(a, b);
+    pipe_settle(w);
+    pipe_stop(a);
+    CHECK(lost == 0);
+}
+
 /* ---- dials for a send --------------------------------------------------- */
 
 TEST(test_a_client_that_sends_returns_soon_after_its_server)
