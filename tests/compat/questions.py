@@ -4,6 +4,7 @@ import json
 import re
 from typing import Any
 
+from harness import until
 from harness.process import must
 from harness.web import BINARY, WebSocket
 from nodes import Node
@@ -169,6 +170,7 @@ def _requests(node: Node) -> dict[str, Seen]:
         ask("/call/hardtack.operator/Posts", {"type": "ledger"}, bearer)
         ask("/call/hardtack.dashboard/Actors", {"system": True})
     if node.trial.release.is_0_5_or_later:
+        until("the member has caught up", lambda: node.http("GET", "/readyz?strict").status == 200)
         ask("/readyz?strict")
     for path in "/healthz", "/readyz", "/metrics", "/dashboard", "/events?group=news", "/nothing":
         ask(path)
