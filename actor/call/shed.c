@@ -111,6 +111,11 @@ void hti_shed_ended(ht_actor *a, const struct hti_answer *answer)
     struct hti_queued_call queued = describe_open(a, answer);
     struct hti_overload *own = state_of(a);
 
+    /* These calls say nothing about the load, and terminate may have freed the
+     * behaviour. */
+    if (a->lifecycle == HTI_LIFECYCLE_ENDING) {
+        return;
+    }
     /* A cancel is the usual end of a stream. */
     queued.is_cancelled = queued.is_cancelled && answer->origin.demand == 0;
     queued.waited_us = answer->waited_us;
