@@ -120,20 +120,65 @@ static bool evades_denial(const struct hti_policy *policy, const ht_rule *rule)
         .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
         .name = rule->role != NULL ? rule->role : rule->peer};
 
-    return strcmp(rule->target, HTI_DENY_USER) == 0 &&
-           hti_may(policy, &who, HTI_SEND, &manager, "");
+    return hti_policy_denies_user(policy, &who) &&
+           hti_may(policy, &who, HTI_SEND, &manager, "HtRequest");
 }
 
-static const char *why_weak(const struct hti_policy *policy,
+/* Returns false if no name can match both patterns, because they begin or end
+ * differently. */
+static bool may_overlap(const char *a, const char *b)
+{
+    size_t i = 0, m = strlen(a), n = strlen(b);
+
+    for (; a[i] != '*' && b[i] != '*'; i++) {
+        if (a[i] != b[i] || a[i] == '\0') {
+            return a[i] == b[i];
+        }
+    }
+    for (; m > 0 && n > 0 && a[m - 1] != '*' && b[n - 1] != '*'; m--, n--) {
+        if (a[m - 1] != b[n - 1]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_share_nodes(const ht_rule *a, const ht_rule *b)
+{
+    return a->role != NULL ? b->role != NULL && strcmp(a->role, b->role) == 0
+                           : b->peer != NULL && may_overlap(a->peer, b->peer);
+}
+
+/* Any rule replaces the default rights of its nodes.  A role with a cookie has
+ * none to lose. */
+static bool takes_all_rights(const ht_access *access, const ht_rule *rule)
+{
+    bool takes = strcmp(rule->target, HTI_DENY_USER) == 0 &&
+                 (rule->role == NULL || strcmp(rule->role, "ractor") == 0 ||
+                  strcmp(rule->role, "erlang") == 0);
+
+    for (size_t i = 0; takes && i < access->rules_count; i++) {
+        takes = !may_share_nodes(rule, &access->rules[i]) ||
+                strcmp(access->rules[i].target, HTI_DENY_USER) == 0;
+    }
+    return takes;
+}
+
+static const char *why_weak(const ht_access *access,
+                            const struct hti_policy *policy,
                             const ht_rule *rule)
 {
     if (rule->peer != NULL && !can_match(rule->peer)) {
         return "peer matches no node, so the rule restricts nobody; write one "
                "NAME@HOST in each rule";
     }
+    if (takes_all_rights(access, rule)) {
+        return "deny user is the only target, so these nodes may do nothing; "
+               "add the targets that they need";
+    }
     return evades_denial(policy, rule)
                ? "deny user does not protect entities from a node that may "
-                 "send anything to " HT_ENTITIES "; allow TYPE/* instead"
+                 "send HtRequest to " HT_ENTITIES "; allow TYPE/* instead"
                : NULL;
 }
 
@@ -141,7 +186,7 @@ void hti_warn_of_access(const struct hti_log *log,
                         const ht_access *access,
                         const struct hti_policy *policy)
 {
-    const char *last = "";
+    const char *warned[LINES_MAX];
     unsigned lines = 0;
 
     warn_if(log, HTI_LACKS_COUNT(access, rules));
@@ -151,14 +196,16 @@ void hti_warn_of_access(const struct hti_log *log,
          i++) {
         const ht_rule *rule = &access->rules[i];
         const char *whom = rule->role != NULL ? rule->role : rule->peer;
-        const char *why = why_weak(policy, rule);
+        const char *why = why_weak(access, policy, rule);
 
         /* A section [allow] has a rule for each of its targets. */
-        if (why != NULL && strcmp(whom, last) != 0) {
+        for (unsigned k = 0; k < lines; k++) {
+            why = strcmp(whom, warned[k]) != 0 ? why : NULL;
+        }
+        if (why != NULL) {
             hti_log(log, HT_LOG_WARN, "HT-INVALID",
                     "type=ht_rule why=%s for=%s", why, whom);
-            last = whom;
-            lines++;
+            warned[lines++] = whom;
         }
     }
 }

@@ -435,6 +435,51 @@ IGNORED(deny_user, "does not protect entities")
     CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 2}));
 }
 
+IGNORED(deny_user_beside_a_method, "does not protect entities")
+{
+    const ht_rule rules[] = {
+        {role.name, .target = "deny user"},
+        {"erlang", .target = "echo"},
+        {role.name, .target = wrong ? "send " HT_ENTITIES " method=HtRequest"
+                                    : "send " HT_ENTITIES " method=HtWho"}};
+
+    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 3}));
+}
+
+static void
+deny_and_allow(const char *denied, const char *peer, const char *target)
+{
+    const ht_rule rules[] = {{.peer = denied, .target = "deny user"},
+                             {.peer = peer, .target = target}};
+
+    use_tls();
+    CHECK_OK(ht_node_set_access(start(), &(ht_access){NULL, 0, rules, 2}));
+}
+
+IGNORED(deny_user_for_all, "does not protect entities")
+{
+    deny_and_allow("*", "dev-*@*", wrong ? "send " HT_ENTITIES : "cart/*");
+}
+
+IGNORED(only_deny_user_for_a_peer, "may do nothing")
+{
+    deny_and_allow("dev-1@h", wrong ? "ops-*@*" : "dev-*@*", "echo");
+}
+
+IGNORED(only_deny_user_for_a_pattern, "may do nothing")
+{
+    deny_and_allow("*@h", wrong ? "dev-*@g" : "dev-*", "echo");
+}
+
+IGNORED(only_deny_user_for_erlang, "may do nothing")
+{
+    const ht_rule rules[] = {{role.name, .target = "deny user"},
+                             {"erlang", .target = "deny user"},
+                             {wrong ? "ractor" : "erlang", .target = "echo"}};
+
+    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 3}));
+}
+
 /* ---- actors -------------------------------------------------------------- */
 
 IGNORED(batch_max, "set handle_batch")
