@@ -724,6 +724,15 @@ static void leave_tables(struct hti_cluster *c,
     }
 }
 
+/* A node also closes a link when it is overloaded or short of memory, but those
+ * are failures.  HT_EDENIED follows a change of the access rules. */
+static bool is_closed_on_purpose(struct hti_link *link)
+{
+    ht_err why = hti_link_close_why(link);
+
+    return why == HT_ECLOSED || why == HT_EDENIED || why == HT_ECANCELLED;
+}
+
 /* Returns whether a member is lost, although neither side has meant to end the
  * link.  Only a link that can resume announces each end.  With others, such as
  * those to Rust and Erlang, it is normal that the connection closes. */
@@ -731,7 +740,7 @@ static bool is_lost_without_notice(struct hti_link *link, ht_err err)
 {
     return !link->hidden && !link->has_role && !link->leaving &&
            !link->peer_ends && err != HT_ECLOSED && err != HT_EDUPLICATE &&
-           hti_link_close_why(link) != HT_ECLOSED &&
+           !is_closed_on_purpose(link) &&
            (link->outlives || err == HT_ETIMEDOUT);
 }
 

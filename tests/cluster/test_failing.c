@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* These tests check the warnings about peers that are away, and the dials that
  * sends add.  The clock is simulated, and each test runs with several seeds. */
+#include "cluster/state/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/pipe_process.h"
 #include "tests/lib/probe.h"
@@ -125,6 +126,23 @@ TEST(test_a_node_that_ends_a_broken_link_itself_does_not_warn)
     pipe_settle(w);
     pipe_stop(a);
     CHECK(lost == 0);
+}
+
+/* New access rules close a link with HT_EDENIED. */
+TEST(test_new_rules_get_no_warning_and_an_overload_gets_one)
+{
+    for (unsigned is_overload = 0; is_overload <= 1; is_overload++) {
+        begin(1, "b:1", true);
+        (void)pipe_start(
+            w, "b",
+            &(struct pipe_opts){.on_warning = is_overload ? NULL : on_warning});
+        pipe_run(w, 1000);
+        hti_link_close(TAILQ_FIRST(&hti_peer_find(a->cluster, "b@test")->links),
+                       is_overload ? HT_EOVERLOAD : HT_EDENIED);
+        pipe_run(w, MINUTE);
+        assert_int_equal(lost, is_overload);
+        CHECK(pipe_connections(w) == 1);
+    }
 }
 
 /* ---- dials for a send --------------------------------------------------- */
