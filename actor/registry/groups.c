@@ -9,6 +9,7 @@
 
 #include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
+#include "actor/state/invalid.h"
 #include "actor/state/peer_state.h"
 #include "actor/state/slot.h"
 #include "actor/state/state.h"
@@ -515,9 +516,11 @@ static ht_err set_member(
         (node->subprocess == NULL || ref.node != HTI_KIN_HANDLE)) {
         return HT_EINVAL;
     }
+    hti_warnings_hold();
     pthread_mutex_lock(&node->directory->lock);
     err = hti_dir_set_member(node->directory, &news);
     pthread_mutex_unlock(&node->directory->lock);
+    hti_warnings_release(node);
     return err;
 }
 

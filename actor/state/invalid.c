@@ -10,6 +10,11 @@
  * message. */
 #define LINES_MAX 5
 
+static _Thread_local struct {
+    bool is_on;
+    const char *type, *why;
+} held;
+
 void ht_log_mistake(ht_node *node, const char *type, const char *problem)
 {
     unsigned left_out;
@@ -43,8 +48,23 @@ static bool is_new(ht_node *node, const char *why)
 
 void hti_warn_once(ht_node *node, const char *type, const char *why)
 {
-    if (why != NULL && is_new(node, why)) {
+    if (held.is_on) {
+        held.type = type;
+        held.why = why;
+    } else if (why != NULL && is_new(node, why)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-INVALID", "type=%s why=%s", type,
                 why);
     }
+}
+
+void hti_warnings_hold(void)
+{
+    held.is_on = true;
+    held.why = NULL;
+}
+
+void hti_warnings_release(ht_node *node)
+{
+    held.is_on = false;
+    hti_warn_once(node, held.type, held.why);
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "actor/state/invalid.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/kind_wire.h"
 #include "subprocess/parent/state.h"
@@ -186,11 +187,13 @@ const char *hti_names_listed(struct hti_relay *relay,
         return !news.has || hold_back(s, &news) ? NULL
                                                 : "it has too many names";
     }
+    hti_warnings_hold();
     pthread_mutex_lock(&dir->lock);
     if (!is_own || !relay->replaced || !news.has) {
         apply(relay, &news);
     }
     pthread_mutex_unlock(&dir->lock);
+    hti_warnings_release(relay->node);
     return NULL;
 }
 
@@ -210,6 +213,7 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
     const struct hti_held_back *entry;
     struct hti_dir_actor *actor, *next;
 
+    hti_warnings_hold();
     pthread_mutex_lock(&dir->lock);
     hti_cargo_hand_over(relay, before);
     for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
@@ -233,6 +237,7 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
         }
     }
     pthread_mutex_unlock(&dir->lock);
+    hti_warnings_release(node);
     hti_names_dismiss(relay->lineage);
 }
 

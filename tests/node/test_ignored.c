@@ -537,6 +537,32 @@ IGNORED(hidden_join, "this node is hidden")
     join((ht_actor_spec){0});
 }
 
+static void *leave_crew(void *arg)
+{
+    CHECK_OK(ht_group_leave(node, NULL, "crew", ht_whereis(node, "member")));
+    return arg;
+}
+
+/* Blocks until another thread has used the directory. */
+static void
+log_slowly(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    pthread_t thread;
+
+    if (strstr(text, "this node is hidden") != NULL) {
+        CHECK(pthread_create(&thread, NULL, leave_crew, NULL) == 0);
+        pthread_join(thread, NULL);
+    }
+    log_line(level, id, text, arg);
+}
+
+IGNORED(join_with_a_log_that_blocks, "this node is hidden")
+{
+    config.hidden = wrong;
+    config.log = log_slowly;
+    join((ht_actor_spec){.name = "member"});
+}
+
 IGNORED(unlisted_join, "this node is hidden")
 {
     config.hidden = true;
