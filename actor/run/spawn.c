@@ -20,6 +20,7 @@
 #include "actor/run/wait.h"
 #include "actor/sched/handoff.h"
 #include "actor/sched/sched.h"
+#include "actor/send/failure.h"
 #include "actor/state/birth.h"
 #include "actor/state/invalid.h"
 #include "base/data/bytes.h"
@@ -236,6 +237,16 @@ static HTI_RARE ht_err tell_if_carried(ht_actor *a)
                                      name[0] != '\0' ? name : NULL);
 }
 
+/* A spawner on this node gets the error, and a supervisor logs it itself. */
+static void log_if_from_peer(ht_actor *a, ht_err err)
+{
+    if (a->birth != NULL && a->birth->is_from_peer &&
+        !a->birth->is_convertible && (a->traits & HTI_TRAIT_LOGGED) == 0 &&
+        !a->node->stopping) {
+        hti_log_failure(a, HT_LOG_WARN, "(init)", ht_strerror(err));
+    }
+}
+
 static ht_err run_init(ht_actor *a)
 {
     ht_actor *outer = hti_thread.actor;
@@ -260,6 +271,7 @@ static ht_err run_init(ht_actor *a)
         hti_handoff_end(thread);
     }
     if (err != HT_OK) {
+        log_if_from_peer(a, err);
         hti_actor_abandon(a, err);
         return err;
     }

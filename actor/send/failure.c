@@ -34,23 +34,37 @@ static bool is_of_library(const ht_actor *a)
     return name[0] == '\0' || hti_begins(name, HTI_SYSTEM_PREFIX);
 }
 
+static void log_failed(ht_node *node,
+                       ht_log_level level,
+                       const char *title,
+                       uint64_t pid,
+                       const char *method,
+                       const char *text)
+{
+    unsigned left_out;
+
+    if (hti_log_allow(&node->failed_limit, ht_now_ms(node), FAILURES_MAX,
+                      &left_out)) {
+        hti_log(&node->log, level, "HT-ACTOR-FAILED",
+                "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u method=\"%s\"",
+                title, (unsigned long long)pid, text, left_out, method);
+    }
+}
+
 void hti_log_failure(ht_actor *a,
                      ht_log_level level,
                      const char *method,
                      const char *text)
 {
     char title[HTI_NAME_BYTES_MAX + 1];
-    ht_node *node = a->node;
-    unsigned left_out;
 
     a->traits |= HTI_TRAIT_LOGGED;
-    if (hti_log_allow(&node->failed_limit, ht_now_ms(node), FAILURES_MAX,
-                      &left_out)) {
-        hti_log(&node->log, level, "HT-ACTOR-FAILED",
-                "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u method=\"%s\"",
-                title_of(a, title), (unsigned long long)a->self_pid, text,
-                left_out, method);
-    }
+    log_failed(a->node, level, title_of(a, title), a->self_pid, method, text);
+}
+
+void hti_log_failed_start(ht_node *node, const char *title, ht_err err)
+{
+    log_failed(node, HT_LOG_WARN, title, 0, "(init)", ht_strerror(err));
 }
 
 HTI_RARE void hti_log_fatal_error(ht_actor *a, const char *method, ht_err err)

@@ -17,6 +17,8 @@ void hti_log_failure(ht_actor *actor,
  * logged.  So the innermost caller, which knows the method best, writes the
  * line. */
 void hti_log_fatal_error(ht_actor *actor, const char *method, ht_err err);
+/* Logs HT-ACTOR-FAILED for an actor that has not started, and so has no pid. */
+void hti_log_failed_start(ht_node *node, const char *title, ht_err err);
 /* Logs a cast for which the handler has returned HT_ENOVARIANT or HT_EARGS. */
 void hti_log_refused_cast(ht_actor *actor, const ht_msg *msg, ht_err err);
 

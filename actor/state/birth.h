@@ -22,6 +22,7 @@ struct hti_kind_birth {
     /* The spawner can convert the arguments and try again, so the failure of
      * init is not logged: see ht_spawn_expect(). */
     bool is_convertible;
+    bool is_from_peer;    /* another node has asked for it */
     bool is_vouched;      /* see ht_remote_spec.vouched */
     uint32_t shutdown_ms; /* that its supervisor gives it; 0: not known */
     /* Frees the record.  It runs before anybody is told of the actor's end. */

@@ -351,6 +351,14 @@ static bool admit_guest(ht_actor *self, ht_call call, const char *name)
     return err == HT_OK;
 }
 
+static bool is_from_peer(ht_actor *self, ht_call call)
+{
+    struct hti_origin origin;
+
+    return hti_rt_call_origin(self, call, &origin) == HT_OK &&
+           origin.node != 0 && origin.node != HTI_KIN_HANDLE;
+}
+
 static void start_child(ht_actor *self,
                         const struct hti_spawn_request *request,
                         ht_ref from,
@@ -371,6 +379,7 @@ static void start_child(ht_actor *self,
         (void)answer(self, call, HT_ENOMEM, 0, "");
         return;
     }
+    child->birth.is_from_peer = is_from_peer(self, call);
     spec.name = name[0] != '\0' ? name : NULL;
     hti_init_failure_clear();
     hti_thread.spawning = self;

@@ -11,6 +11,7 @@
 #include "actor/event/relation.h"
 #include "actor/event/timer.h"
 #include "actor/run/lifecycle.h"
+#include "actor/send/failure.h"
 #include "actor/supervise/deputy.h"
 #include "actor/supervise/supervisor.h"
 
@@ -129,6 +130,12 @@ static ht_err
 start_failed(struct hti_sup *sup, struct hti_sup_child *child, ht_err err)
 {
     if (child->added) {
+        /* A waiter gets the error, a taken name is no failure, and
+         * ht_actor_fail() has logged its own reason. */
+        if (child->waiter == NULL && err != HT_ECLOSED && err != HT_EEXIST &&
+            strcmp(hti_init_failure(err), ht_strerror(err)) == 0) {
+            hti_log_failed_start(ht_actor_node(sup->self), child->id, err);
+        }
         hti_sup_child_answer(child, err);
         hti_sup_child_forget(sup, child);
         return HT_OK;

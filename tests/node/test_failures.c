@@ -2,6 +2,7 @@
 /* test_failures.c - a failure is logged once where it happens, whoever else
  * learns of it. */
 #include <hardtack/entity.h>
+#include <hardtack/kind.h>
 
 #include "tests/node/fixture.h"
 
@@ -141,6 +142,65 @@ TEST(test_a_temporary_child)
         NULL));
     end_by(ht_whereis(node, "worker"), "Work");
     check_only_line("HT-ACTOR-FAILED", "method=\"Work\"");
+}
+
+static ht_err fail_init(ht_actor *self, void *reason)
+{
+    if (reason != NULL) {
+        (void)ht_actor_fail(self, reason);
+    }
+    return HT_EIO;
+}
+
+static const ht_behavior unborn = {.init = fail_init};
+
+/* An actor that may not block does not learn whether the child has started. */
+static ht_err add_child(ht_actor *self, void *child)
+{
+    (void)self;
+    return ht_supervisor_add(node, ht_whereis(node, "boss"), child);
+}
+
+TEST(test_the_init_of_an_added_child)
+{
+    static const ht_behavior adder = {.init = add_child};
+    static char reason[] = "my own reason";
+    const ht_child_spec awaited = {.id = "other", .actor.behavior = &unborn};
+    ht_child_spec child = {.actor = {.name = "worker", .behavior = &unborn}};
+    const ht_actor_spec spec = {.behavior = &adder, .arg = &child};
+    ht_ref boss;
+
+    CHECK_OK(ht_supervisor_start(node, &(ht_supervisor_spec){.name = "boss"},
+                                 &boss));
+    CHECK_ERR(ht_spawn(node, &child.actor, NULL), HT_EIO);
+    CHECK_OK(ht_spawn(node, &spec, NULL));
+    CHECK_ERR(ht_supervisor_add(node, boss, &awaited), HT_EIO);
+    check_only_line("method=\"(init)\"", "input or output");
+    child.actor.arg = reason;
+    CHECK_OK(ht_spawn(node, &spec, NULL));
+    CHECK_ERR(ht_supervisor_add(node, boss, &awaited), HT_EIO);
+    check_only_line("HT-ACTOR-FAILED", reason);
+}
+
+TEST(test_the_init_of_a_kind)
+{
+    static struct log other_lines = LOG_INIT;
+    const ht_remote_spec far = {.kind = "k", .name = "worker"};
+    ht_config config = node_config("b", HT_ENCRYPT_DEFAULT, &other_lines);
+    ht_node *other = node_start(&config);
+    char address[64];
+    ht_ref ref;
+
+    CHECK_OK(ht_kind_add(
+        node, &(ht_kind_spec){.name = "k", .actor.behavior = &unborn}));
+    CHECK_ERR(ht_spawn_on_wait(node, &far, &ref), HT_EIO);
+    assert_int_equal(lines.count, 0);
+    CHECK_OK(ht_connect_wait(other, node_address(node, address), NULL));
+    CHECK_ERR(ht_spawn_on_wait(other, &far, &ref), HT_EIO);
+    ht_node_free(other);
+    log_fini(&other_lines);
+    assert_int_equal(lines.count, 1);
+    log_expect(&lines, "actor=\"worker (k)\"", "method=\"(init)\"");
 }
 
 TEST(test_neither_a_stop_nor_a_link_is_a_failure)
