@@ -253,7 +253,7 @@ Verdict hte_request_take(struct hte_manager *manager,
                         : VERDICT(FULL);
     if (request != NULL) {
         if (request->kind <= KIND(CAST)) {
-            manager->called_ms = request->arrived_ms;
+            manager->called_ms = hte_now(manager);
         }
         request->chain = e->chain;
         request->call = other != NULL ? other->call : (ht_call){0};
