@@ -24,6 +24,7 @@ static uint64_t fire_deadlines(struct hti_sched *s)
     struct hti_sched_deadline *deadline;
     bool has_fired = false;
 
+    hti_thread.round.owes_help = false;
     hti_sched_admit_incoming(s);
     while ((deadline = hti_sched_pop_due(s, s->now_ns)) != NULL) {
         if (deadline->is_timer) {
@@ -34,6 +35,8 @@ static uint64_t fire_deadlines(struct hti_sched *s)
         }
         has_fired = true;
     }
+    /* The round takes over the help that is owed to the timers' actors. */
+    hti_thread.help_withheld |= hti_thread.round.owes_help;
     return has_fired ? hti_now(s->node) : s->now_ns;
 }
 
@@ -76,9 +79,7 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     now_ns = fire_deadlines(s);
     hti_steal_pass_wake_on(s);
     s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
-    if (passing > 0) {
-        hti_share_favour_urgent(s, previous_ns, now_ns);
-    }
+    hti_share_begin_round(s, previous_ns, now_ns);
     s->lets_pass = true; /* That holds if this thread loses the scheduler. */
     if (budget > 0) {
         budget += s->extra_budget;
@@ -93,7 +94,7 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     }
     turns = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) - turns;
     more = atomic_load(&s->queued) != 0;
-    s->lets_pass = more && (turns > passing || turns == 0);
+    s->lets_pass = more && (turns > passing + s->share.favoured || turns == 0);
     if (!more) {
         hti_share_reset(s);
     } else if (budget > 0) {

@@ -195,6 +195,7 @@ static ht_actor *shift(struct hti_sched *s, bool has_credit, bool *ret_passes)
         a = urgent;
     } else if (urgent != NULL &&
                hti_thread.round.timed_ns < s->share.urgent_until_ns) {
+        s->share.favoured += urgent != oldest;
         a = urgent;
     } else if (has_credit) {
         a = older_of(STAILQ_FIRST(&s->quick),

@@ -16,7 +16,7 @@
 #define PASS_PRICE 3
 /* The credit for passing, and the debt, are limited to the price of a round. */
 #define CREDIT_MAX_NS (PASS_PRICE * (int64_t)HTI_ROUND_NS)
-/* A passing item counts at least this much, even if the clock stands still. */
+/* An item counts this much if the clock stands still, as in a simulation. */
 #define PASS_MIN_NS UINT64_C(1000)
 
 void hti_share_reset(struct hti_sched *s)
@@ -26,13 +26,18 @@ void hti_share_reset(struct hti_sched *s)
     s->share.spare_ns = MAX(s->share.spare_ns, SPARE_NS);
 }
 
-void hti_share_favour_urgent(struct hti_sched *s,
-                             uint64_t previous_ns,
-                             uint64_t now_ns)
+void hti_share_begin_round(struct hti_sched *s,
+                           uint64_t previous_ns,
+                           uint64_t now_ns)
 {
     uint64_t since_ns = MAX(previous_ns, s->share.urgent_until_ns);
 
-    if (now_ns > since_ns + HTI_ROUND_NS) {
+    s->share.favoured = 0;
+    /* A passing turn that has lost the scheduler has used up the credit. */
+    if (s->share.is_passing) {
+        hti_share_count(s, HTI_ROUND_NS, true);
+    }
+    if (s->passing > 0 && now_ns > since_ns + HTI_ROUND_NS) {
         s->share.urgent_until_ns =
             now_ns +
             MIN(now_ns - since_ns - HTI_ROUND_NS, SLICE_MAX_NS) / PASS_PRICE;
@@ -43,6 +48,7 @@ void hti_share_count(struct hti_sched *s, uint64_t ns, bool has_passed)
 {
     struct hti_share *share = &s->share;
 
+    share->is_passing = false;
     share->spare_ns += (int64_t)ns;
     if (has_passed) {
         share->credit_ns -= PASS_PRICE * (int64_t)MAX(ns, PASS_MIN_NS);
@@ -94,7 +100,7 @@ enum hti_place hti_share_end_slice(struct hti_sched *s,
     if (items == HTI_TURN_MESSAGES && hti_thread.sends != 0) {
         share->left_ns = MIN(share->left_ns, share->mean_ns);
     }
-    share->left_ns -= slice_ns;
+    share->left_ns -= slice_ns != 0 ? slice_ns : (int64_t)(items * PASS_MIN_NS);
     share->backlog -= items;
     if (others == 0 || (share->backlog <= 0 && !has_more) || !may_go_on(s, a)) {
         return HTI_PLACE_BUSY;

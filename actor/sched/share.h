@@ -23,12 +23,13 @@
 /* Call it when the run queue is empty.  No actor passes another until the
  * scheduler has been busy for a round again. */
 void hti_share_reset(struct hti_sched *sched);
-/* Gives the urgent actors time to pass the others, in proportion to the length
- * of the previous round, which began at previous_ns.  One slice would be too
- * little for them if each round has a slow callback. */
-void hti_share_favour_urgent(struct hti_sched *sched,
-                             uint64_t previous_ns,
-                             uint64_t now_ns);
+/* Call it before the turns of a round.  If urgent actors pass in it, they get
+ * time in proportion to the length of the previous round, which began at
+ * previous_ns.  One slice would be too little for them if each round has a slow
+ * callback. */
+void hti_share_begin_round(struct hti_sched *sched,
+                           uint64_t previous_ns,
+                           uint64_t now_ns);
 /* Counts time that actors have used, in a turn that has passed or in order. */
 void hti_share_count(struct hti_sched *sched, uint64_t ns, bool has_passed);
 /* Ends a slice of so many items, and returns the actor's place in the run queue

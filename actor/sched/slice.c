@@ -70,6 +70,7 @@ void hti_passing_turn_begin(struct hti_sched *s)
     time_next_item(s);
     hti_thread.round.actor = NULL;
     hti_thread.round.passes = hti_thread.slice_ends = true;
+    s->share.is_passing = true;
 }
 
 HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)

@@ -109,6 +109,8 @@ struct hti_thief {
 /* The accounts of a scheduler's time: see sched/share.h. */
 struct hti_share {
     uint64_t urgent_until_ns; /* Urgent actors pass all others until then. */
+    unsigned favoured;        /* how many turns of this round have done so */
+    bool is_passing;   /* A passing turn has begun, and is not counted yet. */
     int64_t credit_ns; /* Quick actors pass busy ones while it is positive. */
     int64_t spare_ns;  /* for turns that go on with a backlog */
     int64_t mean_ns;   /* of the first slices of busy actors' recent turns */

@@ -505,6 +505,50 @@ TEST(test_a_system_actor_keeps_up_beside_slow_callbacks)
     assert_int_equal(handled - one.handled, 1);
 }
 
+TEST(test_slow_system_actors_that_wake_each_other_starve_nobody)
+{
+    const ht_actor_spec system = {.system = true};
+
+    start_as(&one, (struct worker){.ns = QUICK_NS, .tells = &two}, system);
+    start_as(&two, (struct worker){.ns = 3000000, .tells = &one}, system);
+    start_crowd(CROWD, (struct worker){.ns = 3000000, .repeats = true});
+    round_on(0);
+    tell(&one, 1);
+    handled = 0;
+    for (int i = 0; i < 100; i++) {
+        round_on(0);
+    }
+    CHECK(two.handled > 0 && handled - one.handled - two.handled >= 30);
+}
+
+static ht_err monitor_nobody(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    return ht_monitor(self, (ht_ref){0}, NULL);
+}
+
+static ht_err monitor_again(ht_actor *self, const ht_event *event)
+{
+    (void)event;
+    return ht_monitor(self, (ht_ref){0}, NULL);
+}
+
+TEST(test_a_turn_of_signals_ends_although_the_clock_stands_still)
+{
+    static const ht_behavior behavior = {.handle = monitor_nobody,
+                                         .on_event = monitor_again};
+
+    start(&one, (struct worker){0});
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &two.ref));
+    hti_set_home(hti_actor_find(node, two.ref.pid), 0);
+    tell(&two, 1);
+    tell(&one, 1);
+    for (int i = 0; i < 5; i++) {
+        round_on(0);
+    }
+    assert_int_equal(one.handled, 1);
+}
+
 TEST(test_settled_system_actors_wait_like_the_others)
 {
     start_long_queue();
