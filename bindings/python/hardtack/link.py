@@ -13,6 +13,7 @@ import itertools
 import math
 import sys
 import time
+import weakref
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor
 from typing import TYPE_CHECKING, Any, TypeAlias
@@ -246,6 +247,8 @@ class Link:
             bytes, ServiceType
         ] = {}  # descriptions, by the actor that has given them
         self.describing: dict[bytes | str, asyncio.Task[ServiceType]] = {}
+        # These limit how many members of groups are described at once, by node.  None stands for all nodes.
+        self.describe_turns = weakref.WeakValueDictionary[bytes | None, asyncio.Semaphore]()
         self.tracebacks: collections.OrderedDict[str, str] = (
             collections.OrderedDict()
         )  # by reason

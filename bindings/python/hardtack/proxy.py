@@ -29,6 +29,8 @@ else:
 
 TRACEBACK_ACTOR, TRACEBACK_MS = "hardtack.python", 200
 SERVICES_MAX = 4096  # actors whose descriptions a node remembers
+# How many members are described at once.  The node relays only 1,024 calls, and one slow peer must not take them all.
+DESCRIBES_MAX, DESCRIBES_OF_NODE_MAX = 768, 256
 CAST_MS, CAST_PAUSE_MAX = 5000, 0.02  # how long a cast waits for room, and its longest pause in seconds
 BUSY, END_OF_STREAM = errors.number(errors.Busy), errors.number(errors.Closed)
 CALL = _native.CALL
@@ -111,7 +113,7 @@ class Target:
         except _native.Failure as failure:
             raise errors.from_failure(failure, self.label) from None
 
-    async def service(self, key: bytes) -> ServiceType:
+    async def service(self, key: bytes, member_on: bytes | None = None) -> ServiceType:
         """Returns the service of the actor that locate() has found, which is asked only once."""
         link = self.link
         found = link.services.get(key) if key else self._latest
@@ -120,9 +122,8 @@ class Target:
             # Calls share one question, and go on in their order.
             asked = key or self.label
             if asked not in link.describing:
-                link.describing[asked] = task = link.loop.create_task(
-                    self._describe(key), context=contextvars.Context()
-                )
+                question = self._describe(key) if member_on is None else self._describe_in_turn(key, member_on)
+                link.describing[asked] = task = link.loop.create_task(question, context=contextvars.Context())
                 task.add_done_callback(lambda task: (link.describing.pop(asked), task.cancelled() or task.exception()))
             try:
                 async with asyncio.timeout(self.ms / 1000 if 0 < self.ms < INFINITE else None):
@@ -140,6 +141,12 @@ class Target:
             if why:
                 error.args, error.reason = (f"{error} ({why})",), why
         return error
+
+    async def _describe_in_turn(self, key: bytes, instance: bytes) -> ServiceType:
+        turns = self.link.describe_turns
+        of_node = turns.setdefault(instance, asyncio.Semaphore(DESCRIBES_OF_NODE_MAX))
+        async with of_node, turns.setdefault(None, asyncio.Semaphore(DESCRIBES_MAX)):
+            return await self._describe(key)
 
     async def _describe(self, key: bytes) -> ServiceType:
         link, method = self.link, _method(described.Admin, "Describe")
@@ -194,12 +201,11 @@ class Target:
             parts.setdefault(found, []).append(pid)
         return parts
 
-    async def describe_member(self, ref: Ref) -> ServiceType:
-        member = self.member(ref, None)
-        return await member.service(member.locate())
-
-    def remember(self, instance: bytes, pids: list[int], found: ServiceType) -> None:
-        self._described.setdefault(instance, {}).update(dict.fromkeys(pids, found))
+    async def describe_member(self, instance: bytes, pid: int) -> ServiceType:
+        member = self.member(Ref(instance, pid), None)
+        found = await member.service(member.locate(), member_on=instance)
+        self._described.setdefault(instance, {})[pid] = found
+        return found
 
 
 class Patience:
@@ -244,7 +250,7 @@ class Broadcast:
         sends: list[tuple[bytes, list[int], Awaitable[Any]]] = []
         for instance, pids, found in parts:
             if found is None:
-                sends.append((instance, pids, self._describe_and_send(instance, pids)))
+                sends += ((instance, [pid], self._describe_and_send(instance, pid)) for pid in pids)
             elif method := self._cast_of(found):
                 sends.append((instance, pids, self._cast(instance, pids, method)))
             else:
@@ -254,17 +260,9 @@ class Broadcast:
             if result is not None:
                 self._results.update(((instance, pid), result) for pid in pids)
 
-    async def _describe_and_send(self, instance: bytes, pids: list[int]) -> None:
-        questions = (self._target.describe_member(Ref(instance, pid)) for pid in pids)
-        parts: dict[ServiceType, list[int]] = {}
-        for pid, answer in zip(pids, await asyncio.gather(*questions, return_exceptions=True), strict=True):
-            if isinstance(answer, BaseException):
-                self._results[instance, pid] = answer
-            else:
-                parts.setdefault(answer, []).append(pid)
-        for found, part in parts.items():
-            self._target.remember(instance, part, found)
-        await self._send_to([(instance, part, found) for found, part in parts.items()])
+    async def _describe_and_send(self, instance: bytes, pid: int) -> Any:
+        """The member gets its own copy.  If it waited for other members, later messages would overtake this one."""
+        return await self._send_to_one(Ref(instance, pid), await self._target.describe_member(instance, pid))
 
     def _cast_of(self, found: ServiceType) -> MethodType | None:
         try:
