@@ -8,6 +8,8 @@
 
 #include "actor/registry/directory.h"
 #include "actor/runtime.h"
+#include "actor/send/broadcast.h"
+#include "actor/send/send.h"
 #include "base/access/target.h"
 #include "node/admin/admin.h"
 #include "node/admin/distant_type.h"
@@ -290,7 +292,8 @@ static ht_err cast_to_all(ht_node *node,
 {
     const char *scope = in->target->scope[0] != '\0' ? in->target->scope : NULL;
     const char *group = in->target->group;
-    size_t room, count;
+    size_t room, count, others = 0;
+    struct hti_view view;
     ht_ref *refs;
 
     if (!is_bare) {
@@ -305,7 +308,15 @@ static ht_err cast_to_all(ht_node *node,
     }
     count = ht_group_members(node, scope, group, refs, room);
     for (size_t i = 0; i < count && i < room; i++) {
-        *ret_count += cast_to(node, in, refs[i], true) == HT_OK;
+        if (hti_rt_is_erlang(node, refs[i].node)) {
+            *ret_count += cast_to(node, in, refs[i], true) == HT_OK;
+        } else {
+            refs[others++] = refs[i];
+        }
+    }
+    if (others > 0 && hti_view_of((ht_ref){0}, in->variant, in->args.data,
+                                  in->args.len, &view) == HT_OK) {
+        *ret_count += hti_broadcast(node, view, refs, others).accepted;
     }
     free(refs);
     return HT_OK;

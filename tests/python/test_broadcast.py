@@ -2,8 +2,10 @@
 """A cast to all members of a group crosses a link once, and still treats each member by its own service and mailbox."""
 
 import asyncio
+from unittest import mock
 
 import hardtack
+from hardtack.proxy import Target
 from support import PATIENCE, Pair, until
 
 FILLING = bytes(100_000)
@@ -52,10 +54,11 @@ class Broadcast(Pair):
         await self.join("crew", members)
         before = await self.sent_bytes()
         typed, plain = (self.client.group("crew", cls, all=True, timeout=PATIENCE) for cls in (Member, None))
+        await plain.Note.cast(n=0)  # Each member gets this one as soon as it is described.
         await typed.note.cast(1, FILLING)
         await plain.Note.cast(n=2, filling=FILLING)
         self.assertEqual(await typed.note(3, FILLING), [None] * 20)
-        await until(lambda: all(member.seen == [1, 2, 3] for member in members))
+        await until(lambda: all(member.seen == [0, 1, 2, 3] for member in members))
         self.assertLess(await self.sent_bytes() - before, 4 * len(FILLING))
 
     async def test_a_cast_leaves_in_the_next_round_of_the_loop(self):
@@ -68,6 +71,41 @@ class Broadcast(Pair):
         await first
         await until(lambda: len(member.seen) == 2)
         self.assertEqual(member.seen, [1, 2])
+
+    async def test_the_send_command_sends_one_copy(self):
+        members = [Member() for _ in range(20)]
+        await self.join("told", members)
+        before = await self.sent_bytes()
+        reply = await self.client.actor(":hardtack.admin", timeout=PATIENCE).Send(
+            target={"group": "told"}, all=True, variant="Unknown", args=FILLING
+        )
+        self.assertEqual(reply["count"], 20)
+        while (sent := await self.sent_bytes() - before) < len(FILLING):
+            pass
+        self.assertLess(sent, 2 * len(FILLING))
+
+    async def test_a_slow_description_does_not_let_later_casts_overtake(self):
+        quick, slow = members = [Member(), Member()]
+        refs = await self.join("ordered", members)
+        describe, asked, gate = Target._describe, asyncio.Event(), asyncio.Event()
+
+        async def delayed(target, key):
+            if target.label == repr(refs[1]):
+                asked.set()
+                await gate.wait()
+            return await describe(target, key)
+
+        with mock.patch.object(Target, "_describe", delayed):
+            room = self.client.group("ordered", all=True, timeout=PATIENCE)
+            first = asyncio.create_task(room.Note.cast(n=1))
+            await asked.wait()
+            await self.client.actor(refs[0], timeout=PATIENCE).Note.cast(n=2)
+            last = asyncio.create_task(room.Note.cast(n=3))
+            await until(lambda: 3 in quick.seen)
+            gate.set()
+            await asyncio.gather(first, last)
+        await until(lambda: len(quick.seen + slow.seen) == 5)
+        self.assertEqual((quick.seen, slow.seen), ([1, 2, 3], [1, 3]))
 
     async def test_members_with_different_services(self):
         members = [Member(), Reordered(), Stranger()]
@@ -91,3 +129,24 @@ class Broadcast(Pair):
         members[0].gate.set()
         await waiting
         await until(lambda: [member.seen for member in members] == [[2], [1, 2], [1, 2]])
+
+
+class Crowd(Pair):
+    async def test_more_members_than_the_node_describes_at_once(self):
+        members = [Member() for _ in range(3000)]
+        for member in members:
+            self.server.spawn(member, groups=["crowd"])
+        await until(lambda: len(self.client.members("crowd")) == len(members))
+        crowd = self.client.group("crowd", all=True, timeout=PATIENCE)
+        describe, open_calls = Target._describe, set()
+
+        async def counted(target, key):
+            open_calls.add(key)
+            self.assertLess(len(open_calls), 1024)  # The node would refuse more if the peer were slow.
+            found = await describe(target, key)
+            open_calls.remove(key)
+            return found
+
+        with mock.patch.object(Target, "_describe", counted):
+            await asyncio.gather(crowd.Note.cast(n=1), crowd.Note.cast(n=2))
+        await until(lambda: all(member.seen == [1, 2] for member in members))
