@@ -272,12 +272,14 @@ TEST(test_rate_of_requests)
 
 TEST(test_clients_without_a_token_may_be_in_many_groups)
 {
-    enum { GROUPS = 8200, BATCH = 100 };
-    ht_gateway_config config = {.subscriptions_max = GROUPS,
+    /* The client gets the share of one of the two loops. */
+    enum { GROUPS = 32768 / 2, BATCH = 128 };
+    ht_gateway_config config = {.subscriptions_max = GROUPS + 1,
                                 .messages_burst_max = 2 * GROUPS};
     struct web w;
 
     gate_start(&gate, &config);
+    assert_int_equal(ht_node_schedulers(gate.node), 2);
     web_socket(&w, gate.port);
     for (int i = 1; i <= GROUPS; i++) {
         char text[100];
@@ -291,6 +293,9 @@ TEST(test_clients_without_a_token_may_be_in_many_groups)
             web_expect(&w, "\"ok\"");
         }
     }
+    web_text(&w,
+             "{\"type\":\"subscribe\",\"to\":\"group:x\",\"msg_id\":\"x\"}");
+    web_expect(&w, "\"error\" HT_EBUSY");
     web_close(&w);
     gate_stop(&gate);
 }

@@ -26,9 +26,11 @@
 #define FANOUT_IDLE_MS   5000
 #define FANOUTS_IDLE_MAX 1024
 /* Each fan-out actor takes one of the node's 524,288 memberships.  A gateway
- * leaves half of them to the node's own actors, and clients without a token may
- * use half of the rest. */
+ * leaves half of them to the node's own actors. */
 #define FANOUTS_MAX (524288 / 2)
+/* Clients without a token must not fill the 65,536 groups that a peer or a
+ * subprocess of release 0.5.0 keeps. */
+#define FANOUTS_PUBLIC_MAX (65536 / 2)
 
 struct gw_subscriptions {
     UT_hash_handle hh;
@@ -417,10 +419,9 @@ static ht_err fanout_new(struct gw_loop *loop,
 static bool fanout_fits(const struct gw_client *client)
 {
     struct gw_subscription_table *fanouts = &client->loop->fanouts;
-    size_t max = FANOUTS_MAX / client->gateway->loops_count;
+    size_t max = client->identity != NULL ? FANOUTS_MAX : FANOUTS_PUBLIC_MAX;
 
-    if (HASH_COUNT(fanouts->table) <
-        (client->identity != NULL ? max : max / 2)) {
+    if (HASH_COUNT(fanouts->table) < max / client->gateway->loops_count) {
         return true;
     }
     if (fanouts->idle_count > 0) {
