@@ -14,6 +14,10 @@ void hti_link_check_ready(struct hti_link *link)
         return;
     }
     link->told_ready = true;
+    if (link->leaving) {
+        /* The directory ignores a Leave that precedes the first entry. */
+        hti_rt_node_leaves(c->node, link->handle);
+    }
     pthread_mutex_lock(&c->lock);
     link->is_ready = true;
     link->since_ms = ht_now_ms(c->node);

@@ -11,6 +11,7 @@ static struct pipe_world *w;
 static struct pipe_node *hub, *peer;
 static struct probe at_hub, at_peer;
 static ht_ref last_user;
+static unsigned unlisted; /* how many of the first users are not announced */
 
 static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -33,7 +34,9 @@ static void start(struct pipe_opts opts)
 
         snprintf(name, sizeof(name), "user-%u", i);
         CHECK_OK(ht_spawn(hub->node,
-                          &(ht_actor_spec){.name = name, .behavior = &user},
+                          &(ht_actor_spec){.name = name,
+                                           .behavior = &user,
+                                           .unlisted = i < unlisted},
                           &last_user));
         CHECK_OK(ht_group_join(hub->node, NULL, "all", last_user));
     }
@@ -48,6 +51,7 @@ static int end(void **state)
     (void)state;
     pipe_free(w);
     w = NULL;
+    unlisted = 0;
     return 0;
 }
 
@@ -128,6 +132,30 @@ TEST(test_an_older_peer_gets_no_more_members_from_a_node_that_leaves)
     pipe_run(w, 100);
     CHECK(at_peer.ups == 1);
     assert_int_equal(members(), 0);
+}
+
+TEST(test_a_leave_that_comes_before_the_first_entry_is_remembered)
+{
+    static struct probe at_other;
+    struct pipe_node *other;
+
+    unlisted = USERS / 2;
+    start((struct pipe_opts){0});
+    other = pipe_start(w, "other", NULL);
+    CHECK_OK(probe_spawn(other, "stays", false, &at_other));
+    CHECK_OK(ht_group_join(other->node, NULL, "all", at_other.ref));
+    begin_to_meet();
+    hti_cluster_leave(hub->cluster, 1000, "test");
+    CHECK_OK(pipe_connect(peer, other->address, NULL, true, NULL, NULL));
+    pipe_run(w, 100);
+    assert_int_equal(members(), USERS - unlisted + 1);
+    for (unsigned i = 0; i < 3; i++) {
+        ht_ref chosen;
+
+        CHECK_OK(
+            ht_group_route(peer->node, NULL, "all", &(ht_route){0}, &chosen));
+        CHECK(chosen.node == ht_find(peer->node, "stays").node);
+    }
 }
 
 TEST(test_a_link_that_closes_in_its_snapshot_does_not_become_ready)
