@@ -171,6 +171,27 @@ TEST(test_a_client_that_sends_returns_soon_after_its_server)
     }
 }
 
+TEST(test_a_broadcast_that_reaches_only_some_targets_dials_too)
+{
+    static struct probe probes[3];
+    struct pipe_node *b;
+    ht_ref refs[3];
+    ht_dest all = {.refs = refs, .refs_count = 3, .all = true};
+
+    begin(1, "b:1", true);
+    b = pipe_start(w, "b", NULL);
+    CHECK_OK(probe_spawn(a, "here", false, &probes[0]));
+    CHECK_OK(probe_spawn(b, "one", false, &probes[1]));
+    CHECK_OK(probe_spawn(b, "two", false, &probes[2]));
+    pipe_run(w, 1000);
+    refs[0] = probes[0].ref;
+    refs[1] = ht_find(a->node, "one");
+    refs[2] = ht_find(a->node, "two");
+    pipe_stop(b);
+    pipe_run(w, 5 * MINUTE);
+    CHECK(send_for(a->node, &all, MINUTE) >= 20);
+}
+
 TEST(test_the_send_of_a_subprocess_dials_too)
 {
     struct hti_lineage *lineage;
