@@ -38,9 +38,9 @@ run(rpc, Server, Size, Seconds) ->
     Samples = rpc_loop({server, Server}, X, Start, End, []),
     Sorted = lists:sort(Samples),
     N = length(Sorted),
-    io:format("p50_us=~.2f p99_us=~.2f calls_s=~w~n",
+    io:format("p50_us=~.2f p99_us=~.2f calls_s=~.1f~n",
               [lists:nth(N div 2 + 1, Sorted) / 1000,
-               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, round(N / Seconds)]);
+               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, N * 1.0e9 / lists:sum(Sorted)]);
 run(paced, Server, Rate, Seconds) ->
     true = net_kernel:connect_node(Server),
     Beats = open_port({spawn_executable, os:getenv("RAW")},
@@ -128,7 +128,7 @@ run(call, _, _, Seconds) ->
     Samples = rpc_loop(local, binary:copy(<<0>>, 64), Start,
                        Start + round(Seconds * 1000000), []),
     N = length(Samples),
-    io:format("p50_us=~.3f calls_s=~w~n",
+    io:format("p50_us=~.3f calls_s=~.1f~n",
               [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, round(N / Seconds)]);
 run(cancel, _, Count, _) ->
     take_back(Count, fun() -> erlang:send_after(60000, self(), late) end,
@@ -196,7 +196,7 @@ rpc_loop(To, X, Start, End, Acc) ->
     To ! {echo, self(), X},
     receive {echoed, X} -> ok after 5000 -> halt(1) end,
     T1 = erlang:monotonic_time(nanosecond),
-    if T1 div 1000 >= End -> Acc;
+    if T1 div 1000 >= End -> [T1 - T0 | Acc];
        T0 div 1000 >= Start -> rpc_loop(To, X, Start, End, [T1 - T0 | Acc]);
        true -> rpc_loop(To, X, Start, End, Acc)
     end.
