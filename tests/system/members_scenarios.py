@@ -318,7 +318,10 @@ def all_volumes_lost(scene):
     store.wipe(*THREE)
     store.launch(3)
     until("the witness is connected again", lambda: "n3@test" in witness.peers())
+    # A member learns of a new peer in its next round of questions.  The round that finds n2 is such a one.
+    earlier = len(store.nodes[3].log())
     store.launch(2)
+    until("n3 has asked its peers", lambda: 'waits for n1@test"' in store.nodes[3].log()[earlier:])
     store.launch(1).logged("may know a store")
     store.nodes[3].logged("witness@test or a peer of it may know a store")
     contains(store.nodes[3].log(), "hardtack raft create")
