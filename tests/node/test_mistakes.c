@@ -84,6 +84,27 @@ TEST(test_a_call_tells_why_the_link_is_missing)
     ht_reply_fini(&reply);
 }
 
+static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return ht_forward(self, call, &(ht_dest){.name = "echo", .tries = 2},
+                      ht_msg_variant(msg), NULL, 0);
+}
+
+TEST(test_a_forwarded_call_does_not_tell_of_the_dials)
+{
+    static const ht_behavior behavior = {.handle = pass_on};
+    ht_ref ref;
+
+    config.cookie = OTHER_COOKIE;
+    node = node_start(&config);
+    CHECK_OK(ht_connect(node, address, NULL));
+    log_expect(&lines, "HT-NODE-UNREACHABLE", "does not know our cookie");
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
+    CHECK_ERR(ht_call_wait(node, ref, "Ask", NULL, 0, PATIENCE_MS, &reply),
+              HT_ENOPROC);
+    assert_string_equal(reply.reason, "");
+}
+
 TEST(test_a_node_without_its_host)
 {
     const ht_dest to = {.name = "echo", .node = "b"};
