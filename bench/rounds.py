@@ -27,7 +27,7 @@ def parser_with(rounds: int | None, parts: Collection[str] | None = None) -> arg
     """
     parser = argparse.ArgumentParser(description=sys.modules["__main__"].__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default="build/debug")
-    parser.add_argument("--alone", action="store_true", help="leave the other systems out")
+    parser.add_argument("--alone", action="store_true", help="leave out most runs of other systems, if this script has any")
     if rounds:
         parser.add_argument("--rounds", type=int, default=rounds)
     if parts != ():

@@ -80,7 +80,9 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     hti_steal_pass_wake_on(s);
     s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
     hti_share_begin_round(s, previous_ns, now_ns);
-    s->lets_pass = true; /* That holds if this thread loses the scheduler. */
+    /* If this thread loses the scheduler, the next round begins with the urgent
+     * actors.  Otherwise the end of this round decides that. */
+    s->lets_pass = true;
     if (budget > 0) {
         budget += s->extra_budget;
         s->extra_budget = 0;
