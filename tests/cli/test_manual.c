@@ -8,6 +8,8 @@
 #include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
+#include <hardtack/postgres.h>
+#include <hardtack/subprocess.h>
 
 #include "base/report/setting.h"
 #include "cli/plugins.h"
@@ -16,9 +18,9 @@
 
 #define LINE 79
 
-static const ht_part *const parts[] = {&hti_node_part,   &plugins_part,
-                                       &ht_gateway_part, &ht_kv_part,
-                                       &ht_entity_part,  NULL};
+static const ht_part *const parts[] = {
+    &hti_node_part, &plugins_part,   &ht_subprocess_part, &ht_gateway_part,
+    &ht_kv_part,    &ht_entity_part, &ht_postgres_part,   NULL};
 
 /* ---- what both say ------------------------------------------------------ */
 
