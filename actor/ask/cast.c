@@ -547,7 +547,7 @@ static ht_err cast_to_all(ht_node *node,
         size_t count = list.len / sizeof(*refs);
 
         err =
-            deadline_ns != 0
+            deadline_ns != 0 && count > 0
                 ? broadcast_by(node, view, refs, count, deadline_ns)
                 : result_without_wait(hti_broadcast(node, *view, refs, count));
     }

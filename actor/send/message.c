@@ -518,14 +518,14 @@ static inline ht_err run_call(ht_actor *a, const ht_msg *msg, ht_call call)
 
 HTI_FLAT ht_err hti_call_run(ht_actor *a, const ht_msg *msg)
 {
-    ht_call call;
+    ht_call call = {0};
 
     return open_call(a, msg, &call) ? run_call(a, msg, call) : HT_OK;
 }
 
 ht_err hti_traced_run(ht_actor *a, const ht_msg *msg)
 {
-    ht_call call;
+    ht_call call = {0};
     ht_span *span;
     ht_err err;
 

@@ -241,6 +241,7 @@ static struct htv_seen *add(struct htv_survey *survey, const char *name)
     seen->via = strdup("");
     seen->reason = strdup("");
     if (seen->name != NULL && seen->via != NULL && seen->reason != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): forget() unlinks first */
         HASH_ADD_KEYPTR(hh, survey->nodes, seen->name, strlen(name), seen);
     }
     if (!hti_in_table(&seen->hh)) {

@@ -82,7 +82,7 @@ covers(const struct hti_overload_scope *s, uint32_t timeout_ms, uint64_t caller)
 static uint64_t limit_of(const struct hti_shedding *r,
                          const struct hti_queued_call *call)
 {
-    return covers(&r->scope, call->timeout_ms, call->caller)
+    return r->share != 0 && covers(&r->scope, call->timeout_ms, call->caller)
                ? min(ns_of(call->timeout_ms), r->scope.patience_ns) / r->share
                : UINT64_MAX;
 }

@@ -146,7 +146,8 @@ static bool may_overlap(const char *a, const char *b)
 static bool may_share_nodes(const ht_rule *a, const ht_rule *b)
 {
     return a->role != NULL ? b->role != NULL && strcmp(a->role, b->role) == 0
-                           : b->peer != NULL && may_overlap(a->peer, b->peer);
+                           : a->peer != NULL && b->peer != NULL &&
+                                 may_overlap(a->peer, b->peer);
 }
 
 /* Any rule replaces the default rights of its nodes.  A role with a cookie has

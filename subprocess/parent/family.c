@@ -119,10 +119,9 @@ static void add_alias(struct hti_family *family,
         HASH_ADD(hh, family->aliases, pid, sizeof(pid), alias);
         if (!hti_in_table(&alias->hh)) {
             free(alias);
+        } else if (HASH_COUNT(family->aliases) > ALIASES_MAX) {
+            forget_oldest_alias(family);
         }
-    }
-    if (HASH_COUNT(family->aliases) > ALIASES_MAX) {
-        forget_oldest_alias(family);
     }
     pthread_mutex_unlock(&family->lock);
 }
