@@ -63,7 +63,8 @@ debian13: ## releasing: `make demo` and `make test` in a fresh Debian 13 (needs 
 	$(Q)scripts/in-debian trixie
 
 arm64: ## releasing: cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 (needs root and debootstrap)
-	$(Q)scripts/in-debian bookworm+arm64 make demo tour stacks CROSS=aarch64-linux-gnu-
+	$(Q)scripts/in-debian bookworm+arm64 env CROSS=aarch64-linux-gnu- \
+		sh -c 'make demo tour && apt-get install -qq -y --no-install-recommends clang >/dev/null && make stacks'
 
 newest: ## releasing: build and test with the newest libraries of conda-forge, and with its newest OpenSSL alone (needs micromamba)
 	$(Q)scripts/with-newest $(MAKE) --no-print-directory test BUILD=build/newest
