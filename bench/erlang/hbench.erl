@@ -129,7 +129,7 @@ run(call, _, _, Seconds) ->
                        Start + round(Seconds * 1000000), []),
     N = length(Samples),
     io:format("p50_us=~.3f calls_s=~.1f~n",
-              [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, round(N / Seconds)]);
+              [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, N / Seconds]);
 run(cancel, _, Count, _) ->
     take_back(Count, fun() -> erlang:send_after(60000, self(), late) end,
               fun erlang:cancel_timer/1);
