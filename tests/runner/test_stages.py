@@ -44,4 +44,6 @@ class TestStages:
         assert files - {test.partition("::")[0] for test in everything()} == set()
 
     def test_each_pattern_fits_a_test(self):
-        assert [pattern for pattern in [*STAGES, *SANITIZED, *LONG] if not any(fnmatchcase(test, pattern) for test in everything())] == []
+        # Without -k, a build with coverage would list each program in C as one test.
+        tests = collected("-m", "ci or not ci", "-k", "test or not test")
+        assert [pattern for pattern in [*STAGES, *SANITIZED, *LONG] if not any(fnmatchcase(test, pattern) for test in tests)] == []
