@@ -81,7 +81,7 @@ COVERED ?= -m "not release" tests examples --deselect=tests/system/scenarios.py:
 # Threads would lose counts without atomic updates, and gcov would then report lines that have never run.
 coverage: ## tests: the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
 	$(Q)scripts/setup --coverage
-	$(BUILD_GOALS) tests BUILD=build/coverage CFLAGS=-O0 SAN="--coverage -fprofile-update=atomic"
+	$(BUILD_GOALS) tests BUILD=build/coverage CFLAGS="-O0 -g" SAN="--coverage -fprofile-update=atomic"
 	$(Q)find build/coverage -name '*.gcda' -delete
 	$(Q)scripts/pytest --build=build/coverage --no-build -n $(JOBS) $(COVERED); status=$$?; \
 		scripts/coverage build/coverage $(SINCE) && exit $$status

@@ -30,6 +30,9 @@ def build(scene, source, *flags, links=("-lhardtack",)):
         raise Skipped("a plain program cannot load a library that has a sanitizer")
     scene.make_cookie()
     made = scene.path(source.stem)
+    # The static library of a build with coverage needs the compiler's library for counting.
+    if "--coverage" in Path(scene.build, "flags").read_text():
+        links = (*links, "-lgcov")
     run(scene, "cc", "-g", "-o", made, source, f"-I{ROOT}/include", f"-I{scene.build}", f"-L{scene.build}",
         f"-Wl,-rpath,{scene.build}", *flags, *links)
     return made
