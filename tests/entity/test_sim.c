@@ -534,6 +534,14 @@ static void check_answer(const struct op *op, const Book *book)
     expect(page->last <= op->begun, op, "has seen the future");
 }
 
+/* A host that reads an old copy runs a call again although it is stored.  That
+ * run can never be stored too, but it may be cut short or find the storage
+ * full. */
+static bool may_be_stored_earlier(const struct op *op)
+{
+    return run.stale && world.entries[op - ops].begun > 1;
+}
+
 /* A call that is only sent again must not be taken for a cancelled one. */
 static void check_cancel(const struct op *op)
 {
@@ -542,7 +550,8 @@ static void check_cancel(const struct op *op)
     expect(op->call.err != HT_ECANCELLED &&
                (!told || !op->call.ended || op->call.err == HT_ETIMEDOUT),
            op, "was cancelled, but not by its caller");
-    expect(!told || op->place == 0, op, "was cut short, but has changed it");
+    expect(!told || op->place == 0 || may_be_stored_earlier(op), op,
+           "was cut short, but has changed it");
     total.cancelled += op->call.cancelled;
     total.told += told;
 }
@@ -584,7 +593,7 @@ static void check_op(const struct op *op, const Book *book)
         check_answer(op, book);
     } else if (op->call.ended) {
         expect(op->place == 0 || op->call.key != NULL || err == HT_ETIMEDOUT ||
-                   err == HT_EFAILED,
+                   err == HT_EFAILED || may_be_stored_earlier(op),
                op, "was refused, but done");
         expect(!run.calm || !has_caller(op), op, "has failed");
     } else if (has_caller(op) && !op->call.cancelled) {

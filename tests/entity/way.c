@@ -383,8 +383,14 @@ static bool at_storage(struct trip *trip)
     } else if (trip->record.due_ms != 0) {
         s->due(memory, NULL, &trip->shard, trip->record.due_ms, on_found, trip);
     } else if (trip->id[0] != '\0') {
-        s->read(happens(world.stale_reads) ? old_copy : memory, NULL,
-                &trip->shard, trip->id, on_found, trip);
+        bool is_stale = happens(world.stale_reads);
+
+        if (is_stale) {
+            sim_note(world.sim, "the storage reads an old copy of %s",
+                     trip->id);
+        }
+        s->read(is_stale ? old_copy : memory, NULL, &trip->shard, trip->id,
+                on_found, trip);
     } else {
         s->open(memory, NULL, &trip->shard, on_found, trip);
         if (age == BEFORE_BACKUP) {
