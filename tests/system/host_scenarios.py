@@ -11,6 +11,7 @@ from pathlib import Path
 
 from harness import LIMIT_S, ROOT, Failed, Skipped, contains, equal, named_scenario, scenario, until
 from harness.subprocesses import is_sanitized
+from runner.build import is_built_with
 
 HOSTS = ROOT / "tests/system/hosts"
 EXAMPLES = ROOT / "examples/hosts"
@@ -30,8 +31,8 @@ def build(scene, source, *flags, links=("-lhardtack",)):
         raise Skipped("a plain program cannot load a library that has a sanitizer")
     scene.make_cookie()
     made = scene.path(source.stem)
-    # The static library of a build with coverage needs the compiler's library for counting.
-    if "--coverage" in Path(scene.build, "flags").read_text():
+    # In a build with coverage, the static library needs gcov's runtime library.
+    if is_built_with("--coverage"):
         links = (*links, "-lgcov")
     run(scene, "cc", "-g", "-o", made, source, f"-I{ROOT}/include", f"-I{scene.build}", f"-L{scene.build}",
         f"-Wl,-rpath,{scene.build}", *flags, *links)
