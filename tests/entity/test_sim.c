@@ -534,9 +534,9 @@ static void check_answer(const struct op *op, const Book *book)
     expect(page->last <= op->begun, op, "has seen the future");
 }
 
-/* A host that reads an old copy runs a call again although it is stored.  That
- * run can never be stored too, but it may be cut short or find the storage
- * full. */
+/* A host that reads an old copy may run a call whose change is already stored.
+ * The second run cannot store the change again.  But it may be cancelled, or
+ * find the storage full, although the change has taken effect. */
 static bool may_be_stored_earlier(const struct op *op)
 {
     return run.stale && world.entries[op - ops].begun > 1;
