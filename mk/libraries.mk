@@ -99,6 +99,9 @@ $(BUILD)/lib$(1).so.$(VERSION): $(2) $(3) node/libhardtack.map
 	$(Q)rm $$@.o $$@.uses $$@.names
 	$(Q)ln -sf $$(@F) $(BUILD)/lib$(1).so.$(SOVER)
 	$(Q)ln -sf $$(@F) $(BUILD)/lib$(1).so
+
+$(BUILD)/lib$(1).so $(BUILD)/lib$(1).so.$(SOVER): $(BUILD)/lib$(1).so.$(VERSION)
+	$(Q)ln -sf $$(<F) $$@
 endef
 
 $(eval $(call library,hardtack,$(LIB_OBJS),,$$(LIBS)))
