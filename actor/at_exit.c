@@ -7,7 +7,7 @@
 #include "actor/run/round.h"
 #include "actor/sched/sched.h"
 
-#define TURN_BUDGET 1024
+#define ROUND_BUDGET 1024
 /* An actor may wait for another node, which can no longer answer. */
 #define STALL_MS_MAX 5000
 
@@ -26,15 +26,15 @@ static bool watches_descriptors(ht_node *node)
 }
 
 /* Returns whether there may be more work. */
-static bool turn_all(ht_node *node)
+static bool run_rounds(ht_node *node)
 {
     bool more = false;
 
     for (unsigned i = 0; i < node->scheds_count; i++) {
-        struct hti_round_result turn =
-            hti_sched_round_alone(&node->scheds[i], TURN_BUDGET);
+        struct hti_round_result round =
+            hti_sched_round_alone(&node->scheds[i], ROUND_BUDGET);
 
-        more |= turn.more || turn.ran;
+        more |= round.more || round.ran;
     }
     return more;
 }
@@ -46,7 +46,7 @@ static void stop_and_run(ht_node *node)
 
     hti_rt_stop(node);
     while (fewest > 0 && ht_now_ms(node) < until_ms) {
-        if (!turn_all(node)) {
+        if (!run_rounds(node)) {
             (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
         }
         if (hti_actors_count(node) < fewest) {

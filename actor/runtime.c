@@ -24,7 +24,7 @@
 
 #define MAILBOX_MESSAGES_DEFAULT 4096
 #define MAILBOX_BYTES_DEFAULT    (1024 * 1024)
-#define TURN_AT_END              1024
+#define LAST_ROUND_BUDGET        1024
 /* A stop keeps this share of its time free, for the levels above a branch that
  * only just ends in time. */
 #define STOP_MARGIN_SHARE 16
@@ -116,7 +116,7 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
     if (err != HT_OK) {
         goto fail;
     }
-    /* The thread that makes the node may turn it at once. */
+    /* The thread that makes the node may run it at once. */
     if (node->single_threaded) {
         atomic_store(&node->owner, (uintptr_t)&hti_thread);
     }
@@ -257,7 +257,7 @@ static void finish_actors(ht_node *node)
     while (!hti_rt_is_quiet(node)) {
         hti_rt_stop(node);
         for (unsigned i = 0; i < node->scheds_count; i++) {
-            (void)hti_sched_round(node, i, TURN_AT_END);
+            (void)hti_sched_round(node, i, LAST_ROUND_BUDGET);
         }
     }
 }

@@ -142,7 +142,7 @@ static bool runs(const struct sim_node *n)
     return n->node != NULL && !sim_is_frozen(n->sim, n->index);
 }
 
-static bool turn_all(struct sim *sim)
+static bool run_rounds(struct sim *sim)
 {
     bool worked = false;
 
@@ -155,10 +155,10 @@ static bool turn_all(struct sim *sim)
 /* Does all that takes no time.  A link that has written may wake an actor. */
 static void settle(struct sim *sim)
 {
-    (void)turn_all(sim);
+    (void)run_rounds(sim);
     do {
         sim_net_flush(sim);
-    } while (turn_all(sim));
+    } while (run_rounds(sim));
 }
 
 static uint64_t next_ms(struct sim *sim)

@@ -10,7 +10,7 @@
 #include "sim/drive.h"
 #include "sim/net.h"
 
-#define TURN_BUDGET 64
+#define ROUND_BUDGET 64
 /* After so many turns a millisecond has passed.  Otherwise an actor that keeps
  * sending to itself would stop the clock. */
 #define TURNS_IN_A_MS 1024
@@ -38,7 +38,7 @@ static bool turn_once(struct sim_node *n)
         return !n->has_crashed && hti_rt_run_job(n->node);
     }
     hti_sched_enter(n->node, 0);
-    (void)hti_sched_round(n->node, 0, TURN_BUDGET);
+    (void)hti_sched_round(n->node, 0, ROUND_BUDGET);
     hti_sched_leave(n->node);
     return true;
 }

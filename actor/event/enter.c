@@ -62,7 +62,7 @@ static ht_actor *go_inside(struct hti_attachment *at)
     hti_thread.node = NULL;
     hti_thread.lost = a->node;
     hti_thread.sched = at->sched;
-    hti_thread.in_turn = false;
+    hti_thread.in_round = false;
     hti_thread.actor = a;
     a->state = at->handle.state;
     return a;

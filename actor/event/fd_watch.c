@@ -239,7 +239,7 @@ static void move(ht_actor *self,
     if (hti_post(w->node, w->pid, &w->item) != HT_OK) {
         hti_watch_bounce(w);
     }
-    hti_sched_end_turn();
+    hti_sched_end_round();
 }
 
 /* Another thread may have run the loop during the callback, and seen bytes that

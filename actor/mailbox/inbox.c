@@ -250,9 +250,9 @@ ht_err hti_inbox_attach(ht_actor *self)
     }
     /* An earlier actor of this slot may have left the flag set. */
     hti_inbox_of(self)->cancelled = false;
-    /* The turn that runs does not look into the inbox. */
+    /* The slice that runs does not look into the inbox. */
     hti_inbox_of(self)->idle = false;
-    hti_sched_end_turn();
+    hti_sched_end_round();
     return HT_OK;
 }
 

@@ -283,7 +283,7 @@ void hti_rt_deliver_casts(ht_node *node,
             refused(arg, view, err);
         }
     }
-    /* A loop reads as many bytes as a turn can handle.  These bytes were many
+    /* A loop reads as many bytes as a round can handle.  These bytes were many
      * more messages than usual, which would pile up in the mailboxes. */
     if (here != NULL) {
         here->extra_budget += (unsigned)(pids.len / 8);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* inbox_turn.c - runs the turns (time slices) of an actor that has an inbox.
+/* inbox_turn.c - runs the turns of an actor that has an inbox.
  * An inbox is a set of extra lists with which an actor can handle messages out
  * of order, for example because its callbacks wait (mailbox/inbox.h).
  *

@@ -113,11 +113,11 @@ static unsigned catch_up(struct hti_sched *s, struct hti_poll *p)
     unsigned handled = 0;
     ht_actor *a;
 
-    while (!hti_thread.end_turn && (a = hti_queue_pop(s, true)) != NULL) {
+    while (!hti_thread.round_ends && (a = hti_queue_pop(s, true)) != NULL) {
         if (left_of(p, a) > 0) {
             handled += run_towards_goal(s, a, left_of(p, a));
         } else if (p->is_uncounted || left_of(p, owner_of(a)) > 0) {
-            handled += hti_run_actor(s, a, HTI_TURN_MESSAGES);
+            handled += hti_run_actor(s, a, HTI_SLICE_ITEMS);
         } else {
             STAILQ_INSERT_TAIL(&passed, a, run_entry);
         }

@@ -48,7 +48,7 @@ static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
     handled = s->poll.phase == HTI_POLL_NONE ? hti_run_actors(s, budget)
                                              : hti_poll_run(s, budget);
     if (hti_thread.last_items != 0) {
-        hti_thread.end_turn = false;
+        hti_thread.round_ends = false;
         handled += hti_run_actors(s, hti_thread.last_items);
         hti_thread.last_items = 0;
     }
@@ -64,8 +64,7 @@ static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
 
 static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
 {
-    uint64_t turns =
-        atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
+    uint64_t slices = atomic_load_explicit(&s->slices, memory_order_relaxed);
     uint64_t now_ns, previous_ns = s->now_ns;
     unsigned passing;
     bool more;
@@ -94,9 +93,10 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
         }
         return (struct hti_round_result){.more = true, .lost = true};
     }
-    turns = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) - turns;
+    slices = atomic_load_explicit(&s->slices, memory_order_relaxed) - slices;
     more = atomic_load(&s->queued) != 0;
-    s->lets_pass = more && (turns > passing + s->share.favoured || turns == 0);
+    s->lets_pass =
+        more && (slices > passing + s->share.favoured || slices == 0);
     if (!more) {
         hti_share_reset(s);
     } else if (budget > 0) {
@@ -105,7 +105,7 @@ static struct hti_round_result run_round(struct hti_sched *s, unsigned budget)
     return (struct hti_round_result){
         .began_ns = s->now_ns,
         .more = more,
-        .ran = turns != 0,
+        .ran = slices != 0,
         .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
     };
 }
@@ -117,7 +117,7 @@ struct hti_round_result hti_sched_round_alone(struct hti_sched *s,
     struct hti_round_result done;
 
     hti_thread = (struct hti_thread){
-        .node = s->node, .sched = s, .in_turn = true, .actor = outer.actor};
+        .node = s->node, .sched = s, .in_round = true, .actor = outer.actor};
     if (s->node->single_threaded) {
         atomic_store_explicit(&s->node->owner, (uintptr_t)&hti_thread,
                               memory_order_relaxed);
@@ -138,7 +138,7 @@ hti_sched_round(ht_node *node, unsigned sched, unsigned budget)
     if (thread == NULL) {
         return hti_sched_round_alone(s, budget);
     }
-    hti_thread.in_turn = true;
+    hti_thread.in_round = true;
     hti_thread.sched_thread = thread;
     done = run_round(s, budget);
     if (done.lost) {
@@ -146,8 +146,8 @@ hti_sched_round(ht_node *node, unsigned sched, unsigned budget)
         hti_thread = (struct hti_thread){0};
         return done;
     }
-    hti_thread.in_turn = false;
-    hti_thread.end_turn = false;
+    hti_thread.in_round = false;
+    hti_thread.round_ends = false;
     hti_thread.sched_thread = NULL;
     return done;
 }
@@ -158,7 +158,7 @@ struct hti_round_result hti_sched_peek(ht_node *node, unsigned sched)
 
     return (struct hti_round_result){
         .more = atomic_load(&s->queued) != 0 || !hti_mpsc_is_empty(&s->back) ||
-                atomic_load(&s->hincomings),
+                atomic_load(&s->has_incoming),
         .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
     };
 }

@@ -8,8 +8,8 @@
 
 #include "actor/state/state.h"
 
-/* Runs a turn of a node that is single-threaded, or that ends and has no
- * running thread.  This thread may be inside of a turn of another node. */
+/* Runs a round of a node that is single-threaded, or that ends and has no
+ * running thread.  This thread may be inside of a round of another node. */
 struct hti_round_result hti_sched_round_alone(struct hti_sched *s,
                                               unsigned budget);
 

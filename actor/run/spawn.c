@@ -332,7 +332,7 @@ static ht_err init_here(ht_actor *a)
     /* The host of a single-threaded node may have to wait less now: init may
      * have started a timer. */
     if (node->single_threaded &&
-        (hti_thread.node != node || !hti_thread.in_turn)) {
+        (hti_thread.node != node || !hti_thread.in_round)) {
         node->host->wake(node->host_arg, 0);
     }
     return err;

@@ -9,8 +9,8 @@
  * core and is not bound.
  *
  * Idle schedulers do not steal a bound sender, and none is woken for it.  The
- * binding ends with the first turn (time slice) in which the actor does not
- * send much to one receiver, or after a few slow turns. */
+ * binding ends with the first slice in which the actor does not
+ * send much to one receiver, or after a few slow slices. */
 #include "actor/sched/affinity.h"
 #include "actor/sched/sched.h"
 #include "actor/state/state.h"
@@ -34,7 +34,7 @@ static bool is_busy_sender(const ht_actor *a, unsigned handled)
            hti_thread.receiver != a;
 }
 
-static unsigned after_timed_turn(unsigned affinity, uint64_t each_ns)
+static unsigned after_timed_slice(unsigned affinity, uint64_t each_ns)
 {
     if (each_ns <= MESSAGE_NS) {
         return affinity == HTI_AFFINITY_SURE ? HTI_AFFINITY_TRUSTED
@@ -53,7 +53,7 @@ void hti_affinity_begin(const ht_actor *a)
     }
 }
 
-static unsigned after_busy_turn(const ht_actor *a)
+static unsigned after_busy_slice(const ht_actor *a)
 {
     if (a->affinity == HTI_AFFINITY_NONE) {
         return HTI_AFFINITY_BOUND - 1;
@@ -61,14 +61,14 @@ static unsigned after_busy_turn(const ht_actor *a)
     if (a->affinity > HTI_AFFINITY_SURE) {
         return a->affinity - 1u;
     }
-    return after_timed_turn(a->affinity,
-                            (hti_now(a->node) - hti_thread.began_ns) /
-                                hti_thread.sends);
+    return after_timed_slice(a->affinity,
+                             (hti_now(a->node) - hti_thread.began_ns) /
+                                 hti_thread.sends);
 }
 
 void hti_affinity_judge(ht_actor *a, unsigned handled)
 {
-    a->affinity = (uint8_t)(is_busy_sender(a, handled) ? after_busy_turn(a)
+    a->affinity = (uint8_t)(is_busy_sender(a, handled) ? after_busy_slice(a)
                                                        : HTI_AFFINITY_NONE);
     if (a->affinity >= HTI_AFFINITY_BOUND) {
         hti_set_home(a, atomic_load(&hti_thread.receiver->home));

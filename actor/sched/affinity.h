@@ -8,9 +8,9 @@
 
 /* A mailbox that holds this many messages counts as long. */
 #define HTI_AFFINITY_MESSAGES 32
-/* A turn ends when it has sent this many messages to one long mailbox, because
- * affinity is decided only between turns. */
-#define HTI_TURN_SENDS_MAX 128
+/* A slice ends when it has sent this many messages to one long mailbox, because
+ * affinity is decided only between slices. */
+#define HTI_SLICE_SENDS_MAX 128
 
 /* Counts messages that this thread sends to a long mailbox. */
 static inline void hti_affinity_count(ht_actor *to, unsigned messages)
@@ -23,17 +23,17 @@ static inline void hti_affinity_count(ht_actor *to, unsigned messages)
         hti_thread.sends = 0;
     }
     hti_thread.sends += messages;
-    /* The turn would have ended by now, so these are of a single callback. */
-    if (HTI_SELDOM(hti_thread.sends % (2 * HTI_TURN_SENDS_MAX) == 0)) {
+    /* The slice would have ended by now, so these are of a single callback. */
+    if (HTI_SELDOM(hti_thread.sends % (2 * HTI_SLICE_SENDS_MAX) == 0)) {
         hti_callback_time();
     }
 }
 
-/* Starts to time the turn of an actor that was a busy sender in its last turn,
- * unless its speed is trusted.  (run) */
+/* Starts to time the slice of an actor that was a busy sender in its last
+ * slice, unless its speed is trusted.  (run) */
 void hti_affinity_begin(const ht_actor *actor);
 /* Decides where the actor runs next.  handled is the number of items in the
- * turn that has just ended.  (run) */
+ * slice that has just ended.  (run) */
 void hti_affinity_judge(ht_actor *actor, unsigned handled);
 
 #endif /* HTI_ACTOR_SCHED_AFFINITY_H */

@@ -76,7 +76,7 @@ bool hti_sched_callback(ht_node *node,
                         struct hti_callback *ret);
 
 /* If the watchdog has asked, finds out whether this thread has lost its
- * scheduler, and ends the turn. */
+ * scheduler, and ends the round. */
 void hti_sched_thread_check(struct hti_sched_thread *thread);
 
 /* Publishes a word that forbids a handoff, and checks whether the watchdog has

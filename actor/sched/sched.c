@@ -24,7 +24,7 @@
 #include "actor/sched/sched_deadline.h"
 #include "actor/sched/share.h"
 
-#define LAST_ITEMS 16 /* see hti_sched_end_turn() */
+#define LAST_ITEMS 16 /* see hti_sched_end_round() */
 #define TAKE_SCAN  64 /* how far hti_queue_take() searches a run queue */
 
 /* ---- this thread -------------------------------------------------------- */
@@ -311,10 +311,10 @@ HTI_RARE void hti_call_for_help(struct hti_sched *s)
 {
     ht_node *node = s->node;
 
-    if (hti_thread.node == node && !hti_thread.in_turn) {
+    if (hti_thread.node == node && !hti_thread.in_round) {
         hti_thread.help_withheld = true;
     } else if (hti_thread.node == node && atomic_load(&node->resting) != 0 &&
-               !atomic_load(&s->in_slow_turn)) {
+               !atomic_load(&s->in_slow_slice)) {
         hti_thread.round.owes_help = true;
     } else {
         hti_wake_helper(node);
@@ -337,8 +337,8 @@ HTI_FLAT HTI_RARE void hti_schedule_anywhere(ht_actor *a, enum hti_place place)
     hti_spin_lock(&s->lock);
     n = hti_queue_insert(s, a, place);
     hti_spin_unlock(&s->lock);
-    /* A scheduler's thread turns after whatever it does now.  A program that
-     * drives a node itself may instead go and wait for its descriptor. */
+    /* A scheduler's thread runs a round after whatever it does now.  A program
+     * that drives a node itself may instead go and wait for its descriptor. */
     hti_queue_announce(s, n,
                        here != NULL && s == here &&
                            (!node->single_threaded || hti_thread.node == node),
@@ -367,7 +367,7 @@ HTI_FLAT void hti_schedule_again(ht_actor *a, enum hti_place place)
     hti_schedule_anywhere(a, place);
 }
 
-/* ---- deadlines and turns ------------------------------------------------ */
+/* ---- deadlines and rounds ----------------------------------------------- */
 
 HTI_RARE void hti_sched_arm_incoming(struct hti_sched *s,
                                      struct hti_sched_deadline *deadline,
@@ -378,7 +378,7 @@ HTI_RARE void hti_sched_arm_incoming(struct hti_sched *s,
     deadline->sched = (uint16_t)s->index;
     hti_spin_lock(&s->incoming_lock);
     hti_heap_add(&s->incoming, &deadline->entry, at_ns);
-    had_incoming = atomic_exchange(&s->hincomings, true);
+    had_incoming = atomic_exchange(&s->has_incoming, true);
     hti_spin_unlock(&s->incoming_lock);
     if (!had_incoming) {
         hti_wake(s->node, s->index);
@@ -392,7 +392,7 @@ HTI_RARE void hti_sched_move_incoming(struct hti_sched *s)
     hti_spin_lock(&s->incoming_lock);
     incoming = s->incoming;
     s->incoming = NULL;
-    atomic_store(&s->hincomings, false);
+    atomic_store(&s->has_incoming, false);
     hti_spin_unlock(&s->incoming_lock);
     while ((first = incoming) != NULL) {
         uint64_t at_ns = first->at;
@@ -402,14 +402,14 @@ HTI_RARE void hti_sched_move_incoming(struct hti_sched *s)
     }
 }
 
-void hti_sched_end_turn(void)
+void hti_sched_end_round(void)
 {
-    if (hti_thread.in_turn && !hti_thread.end_turn) {
+    if (hti_thread.in_round && !hti_thread.round_ends) {
         unsigned waiting = hti_thread.lost == NULL
                                ? atomic_load(&hti_thread.sched->queued)
                                : 0;
 
-        hti_thread.end_turn = true;
+        hti_thread.round_ends = true;
         hti_thread.last_items =
             (uint8_t)(waiting < LAST_ITEMS ? waiting : LAST_ITEMS);
     }

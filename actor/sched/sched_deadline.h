@@ -47,7 +47,7 @@ void hti_sched_move_incoming(struct hti_sched *sched);
 
 static inline void hti_sched_admit_incoming(struct hti_sched *sched)
 {
-    if (HTI_SELDOM(atomic_load(&sched->hincomings))) {
+    if (HTI_SELDOM(atomic_load(&sched->has_incoming))) {
         hti_sched_move_incoming(sched);
     }
 }

@@ -97,7 +97,7 @@ enum hti_place hti_share_end_slice(struct hti_sched *s,
     }
     /* Quick messages that pile up at a receiver would leave the cache, so their
      * sender gets no more than an equal share. */
-    if (items == HTI_TURN_MESSAGES && hti_thread.sends != 0) {
+    if (items == HTI_SLICE_ITEMS && hti_thread.sends != 0) {
         share->left_ns = MIN(share->left_ns, share->mean_ns);
     }
     share->left_ns -= slice_ns != 0 ? slice_ns : (int64_t)(items * PASS_MIN_NS);

@@ -8,7 +8,7 @@
 
 /* An actor counts as slow until so many of its items in a row were quick. */
 #define SLOW_ITEMS 4
-/* It also counts as slow if a stride has made its turn as long as this. */
+/* It also counts as slow if a stride has made its slice as long as this. */
 #define OVERRUN_NS (4 * HTI_SLICE_NS)
 /* A round is quick if it takes at most QUICK_NS, and QUICK_ITEM_NS for each
  * item.  Moving an item and its answer between cores costs about as much. */
@@ -19,7 +19,7 @@ static _Thread_local uint64_t reading_ns;
 
 static void say_slow(struct hti_sched *s, bool is_slow)
 {
-    atomic_store_explicit(&s->in_slow_turn, is_slow, memory_order_relaxed);
+    atomic_store_explicit(&s->in_slow_slice, is_slow, memory_order_relaxed);
 }
 
 /* Wakes a helper if an actor may be stolen, apart from those that this
@@ -56,7 +56,7 @@ void hti_round_begin(struct hti_sched *s, uint64_t now_ns)
                                           .end_ns = now_ns + length_ns,
                                           .timed_ns = now_ns};
     hti_thread.help_withheld = false;
-    say_slow(s, false); /* A thread may have lost s in a slow turn. */
+    say_slow(s, false); /* A thread may have lost s in a slow slice. */
 }
 
 static void time_next_item(struct hti_sched *s)
@@ -73,7 +73,7 @@ void hti_passing_turn_begin(struct hti_sched *s)
     s->share.is_passing = true;
 }
 
-HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
+HTI_RARE void hti_slow_slice_begin(struct hti_sched *s, const ht_actor *a)
 {
     time_next_item(s);
     /* A bound sender is slow only because it sends many messages at once, and
@@ -88,10 +88,10 @@ HTI_RARE void hti_callback_time(void)
 {
     ht_actor *a = hti_caller(hti_thread.node);
 
-    if (a != NULL && hti_thread.in_turn && !hti_is_slow(a) &&
+    if (a != NULL && hti_thread.in_round && !hti_is_slow(a) &&
         hti_now(a->node) - hti_thread.round.timed_ns >= OVERRUN_NS) {
         atomic_store_explicit(&a->slow, SLOW_ITEMS, memory_order_relaxed);
-        hti_slow_turn_begin(hti_thread.sched, a);
+        hti_slow_slice_begin(hti_thread.sched, a);
     }
 }
 
@@ -127,13 +127,13 @@ HTI_RARE bool hti_stride_end(ht_actor *a)
     bool is_slow =
         judge(a, took_ns >= r->stride * HTI_SLICE_NS || took_ns >= OVERRUN_NS);
 
-    /* The turn has begun during this stride, and counts from its start. */
+    /* The slice has begun during this stride, and counts from its start. */
     if (r->actor != a) {
         r->actor = a;
-        r->turn_ns = r->timed_ns;
+        r->slice_began_ns = r->timed_ns;
     }
     r->timed_ns = now_ns;
-    r->slice_ns = now_ns - r->turn_ns;
+    r->slice_ns = now_ns - r->slice_began_ns;
     if (r->owes_help) {
         help_unless_quick(r);
     }
@@ -153,7 +153,7 @@ HTI_RARE bool hti_stride_end(ht_actor *a)
     }
     r->untimed = r->stride;
     if (now_ns >= r->end_ns) {
-        hti_thread.end_turn = true;
+        hti_thread.round_ends = true;
         hti_thread.last_items = 0;
     }
     if (is_slow || r->slice_ns >= HTI_SLICE_NS) {

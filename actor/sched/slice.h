@@ -26,19 +26,19 @@
 void hti_round_follows_reading(uint64_t ns);
 /* Call it before the first turn of a round, when its timers have fired. */
 void hti_round_begin(struct hti_sched *sched, uint64_t now_ns);
-/* Call it before a turn of an actor that is marked as slow. */
-void hti_slow_turn_begin(struct hti_sched *sched, const ht_actor *actor);
+/* Call it before a slice of an actor that is marked as slow. */
+void hti_slow_slice_begin(struct hti_sched *sched, const ht_actor *actor);
 /* Call it before the turn of a quick actor that passes busy ones. */
 void hti_passing_turn_begin(struct hti_sched *sched);
 /* Call it now and then in a callback that may be long.  If it is, the actors
- * behind it get help at once, and not only from the actor's next turn on. */
+ * behind it get help at once, and not only from the actor's next slice on. */
 void hti_callback_time(void);
-/* The slow path of hti_turn_has_time(), which reads the clock. */
+/* The slow path of hti_slice_has_time(), which reads the clock. */
 bool hti_stride_end(ht_actor *actor);
 
 /* Counts an item that the actor has handled.  Returns whether its slice may go
- * on.  If the round is over too, it sets hti_thread.end_turn.  (run) */
-static inline bool hti_turn_has_time(ht_actor *actor)
+ * on.  If the round is over too, it sets hti_thread.round_ends.  (run) */
+static inline bool hti_slice_has_time(ht_actor *actor)
 {
     return HTI_MOSTLY(--hti_thread.round.untimed != 0) || hti_stride_end(actor);
 }

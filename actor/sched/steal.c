@@ -71,18 +71,17 @@ static unsigned waiting_on(struct hti_sched *s)
 /* ---- idle schedulers ---------------------------------------------------- */
 
 /* Returns how many actors a thief may take from s.  A scheduler is stuck if it
- * is in a slow turn, or has begun no turn since the thief last looked.  A stuck
- * or long queue gives half of its actors, and any other queue gives one.  Pairs
- * of quick actors run more slowly if both cores have several of them. */
+ * is in a slow slice, or has begun no slice since the thief last looked.  A
+ * stuck or long queue gives half of its actors, and any other queue gives one.
+ * Pairs of quick actors run more slowly if both cores have several of them. */
 static unsigned share_of(struct hti_sched *thief, struct hti_sched *s)
 {
-    uint64_t turns =
-        atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
-    bool stuck = thief->thief.seen_turns[s->index] == turns ||
-                 atomic_load_explicit(&s->in_slow_turn, memory_order_relaxed);
+    uint64_t slices = atomic_load_explicit(&s->slices, memory_order_relaxed);
+    bool stuck = thief->thief.seen_slices[s->index] == slices ||
+                 atomic_load_explicit(&s->in_slow_slice, memory_order_relaxed);
     unsigned waiting = waiting_on(s);
 
-    thief->thief.seen_turns[s->index] = turns;
+    thief->thief.seen_slices[s->index] = slices;
     return stuck || waiting >= STEAL_MAX ? (waiting + stuck) / 2 : waiting >= 2;
 }
 
@@ -226,7 +225,7 @@ void hti_steal_to_even_out(struct hti_sched *s)
     struct hti_thief *t = &s->thief;
     struct hti_sched *other;
     unsigned own, theirs;
-    uint64_t turns;
+    uint64_t slices;
 
     if (node->scheds_count == 1 || s->now_ns - t->evened_ns < HTI_ROUND_NS) {
         return;
@@ -236,13 +235,13 @@ void hti_steal_to_even_out(struct hti_sched *s)
     other = &node->scheds[(s->index + t->compared) % node->scheds_count];
     own = atomic_load(&s->queued);
     theirs = waiting_on(other) + 1; /* with the actor that runs there */
-    turns = other->actor_turns - t->seen_turns[other->index];
-    t->seen_turns[other->index] += turns;
+    slices = other->slices - t->seen_slices[other->index];
+    t->seen_slices[other->index] += slices;
     /* Long queues differ by chance.  And no actor gains from a move if it waits
      * for less than a slice where it is. */
     if (theirs >= own + own / 8 + 2 &&
         theirs * HTI_ROUND_NS * (node->scheds_count - 1) >=
-            turns * HTI_SLICE_NS) {
+            slices * HTI_SLICE_NS) {
         (void)take(s, other, (theirs - own) / 2);
     }
 }

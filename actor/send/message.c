@@ -450,7 +450,7 @@ static inline ht_err
 open_in_time(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
 {
     if (call->deadline_ns != UINT64_MAX) {
-        /* Read the clock: handlers of this turn may have taken long. */
+        /* Read the clock: handlers of this round may have taken long. */
         uint64_t now_ns = hti_recent(a->node);
 
         if (HTI_SELDOM(hti_shed_is_due(a, call, now_ns))) {

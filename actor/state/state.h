@@ -86,7 +86,7 @@ struct hti_watch;
 
 /* The most items that an actor handles in one slice of its turn, if they fit
  * into that time: see sched/slice.h. */
-#define HTI_TURN_MESSAGES 64
+#define HTI_SLICE_ITEMS 64
 
 STAILQ_HEAD(hti_run_queue, ht_actor);
 
@@ -103,13 +103,13 @@ struct hti_thief {
     uint64_t rests_until_ns; /* 0: it does not rest */
     uint64_t evened_ns;      /* when it has last compared the queues */
     unsigned compared;       /* with which scheduler, counted from this one */
-    uint64_t seen_turns[HTI_SCHEDS_MAX];
+    uint64_t seen_slices[HTI_SCHEDS_MAX];
 };
 
 /* The accounts of a scheduler's time: see sched/share.h. */
 struct hti_share {
     uint64_t urgent_until_ns; /* Urgent actors pass all others until then. */
-    unsigned favoured;        /* how many turns of this round have done so */
+    unsigned favoured;        /* how many slices of this round have done so */
     bool is_passing;   /* A passing turn has begun, and is not counted yet. */
     int64_t credit_ns; /* Quick actors pass busy ones while it is positive. */
     int64_t spare_ns;  /* for turns that go on with a backlog */
@@ -148,17 +148,17 @@ struct hti_sched {
     struct hti_run_queue parked;
     /* Set while settled actors must be parked.  It is written under lock. */
     _Atomic bool apart;
-    /* Counts the turns of actors, so that a thief can see whether this
+    /* Counts the slices of actors, so that a thief can see whether this
      * scheduler is stuck. */
-    _Atomic uint64_t actor_turns;
-    _Atomic bool in_slow_turn; /* The running actor is marked as slow. */
+    _Atomic uint64_t slices;
+    _Atomic bool in_slow_slice; /* The running actor is marked as slow. */
 
     /* Only the thread that runs the scheduler writes these fields. */
     _Atomic uint64_t now_ns;        /* when its round began */
     struct hti_deadline *deadlines; /* the root of its heap; in nanoseconds */
     struct hti_thief thief;
     struct hti_share share;
-    unsigned extra_budget; /* more messages for the next turn */
+    unsigned extra_budget; /* more messages for the next round */
     bool lets_pass;        /* The next round begins with the urgent actors. */
     unsigned passing;      /* how many of them may still pass in this round */
     struct hti_flight *free_flights;
@@ -168,7 +168,7 @@ struct hti_sched {
     /* The deadlines that threads have set after they had lost this scheduler:
      * see sched/sched_deadline.h. */
     struct hti_spin incoming_lock;
-    _Atomic bool hincomings;
+    _Atomic bool has_incoming;
     struct hti_deadline *incoming;
 
     struct hti_spin fibers_lock; /* see sched/fiber.c */
@@ -239,15 +239,16 @@ enum hti_run_state {
  * see sched/affinity.c.  The values between the named levels are counters. */
 enum hti_affinity {
     HTI_AFFINITY_NONE,
-    /* The actor sends much, and its turns are timed.  Each turn that is nearly
-     * fast enough counts up towards a trial on the receiver's scheduler. */
+    /* The actor sends much, and its slices are timed.  Each slice that is
+     * nearly fast enough counts up towards a trial on the receiver's scheduler.
+     */
     HTI_AFFINITY_SEEN = 2,
     /* From this level on, the actor runs on its receiver's scheduler. */
     HTI_AFFINITY_BOUND = 64,
-    /* The last timed turn was fast.  Each slow turn counts down by one only,
+    /* The last timed slice was fast.  Each slow slice counts down by one only,
      * because the kernel may have caused the delay. */
     HTI_AFFINITY_SURE = HTI_AFFINITY_BOUND + 2,
-    /* After two fast turns, the next turns are not timed.  Each counts down
+    /* After two fast slices, the next slices are not timed.  Each counts down
      * towards HTI_AFFINITY_SURE. */
     HTI_AFFINITY_TRUSTED = HTI_AFFINITY_SURE + 15,
 };

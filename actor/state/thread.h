@@ -23,26 +23,26 @@ struct hti_round {
     unsigned items; /* how many were handled while it owed that help */
     uint64_t began_ns, end_ns; /* of the round */
     uint64_t timed_ns;         /* when the stride began */
-    const ht_actor *actor;     /* whose slice began at turn_ns, or NULL */
-    uint64_t turn_ns;
+    const ht_actor *actor; /* whose slice began at slice_began_ns, or NULL */
+    uint64_t slice_began_ns;
     uint64_t slice_ns; /* how long the slice had lasted at timed_ns */
     uint64_t load;     /* of the running actor, when its slice began */
     /* The actor that has last sent to a mailbox that was half full. */
     const ht_actor *filler;
     bool passes; /* The running actor is quick, and has passed a busy one. */
-    unsigned empty_turns; /* see hti_run_actors() */
+    unsigned empty_slices; /* see hti_run_actors() */
 };
 
 /* The runtime's state in one thread. */
 struct hti_thread {
     ht_node *node; /* the node whose scheduler this thread runs, or NULL */
     /* The node whose scheduler was handed off to another thread during the
-     * current turn, or NULL.  If it is set, node is NULL. */
+     * current round, or NULL.  If it is set, node is NULL. */
     ht_node *lost;
     struct hti_sched *sched; /* the scheduler of node or of lost */
-    bool end_turn; /* End the turn after this callback: hti_sched_end_turn(). */
+    bool round_ends;         /* The round ends after this callback. */
     bool slice_ends; /* The running actor has used up its slice, or passes. */
-    bool in_turn;
+    bool in_round;
     uint8_t last_items; /* how many items other actors may handle after that */
     bool apart; /* The scheduler is lost, and settled actors are parked. */
     /* No other scheduler was woken for the actors of the next round. */
@@ -52,14 +52,14 @@ struct hti_thread {
      * then the fault of the spawn that it handles. */
     const ht_actor *spawning;
     struct hti_round round;
-    /* Set during a turn if the scheduler can be handed off (sched/handoff.h).
+    /* Set during a round if the scheduler can be handed off (sched/handoff.h).
      */
     struct hti_sched_thread *sched_thread;
-    /* sched/affinity.c judges the running actor's turn by the next three
+    /* sched/affinity.c judges the running actor's slice by the next three
      * fields. */
     ht_actor *receiver; /* the last receiver that had a long mailbox */
     unsigned sends;     /* how many messages it was sent in a row */
-    uint64_t began_ns;  /* when the turn began, if it is timed */
+    uint64_t began_ns;  /* when the slice began, if it is timed */
     ht_trace trace;     /* the current trace: see trace/trace.h */
     const struct hti_job_owner *job_for; /* NULL unless a job runs here */
     uint32_t sender; /* of ht_send_as() outside a callback, or 0 */

@@ -481,7 +481,7 @@ static inline ht_err hti_route_push_inside(const struct hti_route *route,
               ? HT_ETOOBIG
               : hti_outbox_push_inside(route->outbox, &frame, room);
     if (err == HT_OK && hti_outbox_has_batch(route->outbox, len)) {
-        hti_sched_end_turn();
+        hti_sched_end_round();
     }
     hti_frame_free(frame);
     return err;

@@ -8,13 +8,13 @@
  *                  which the descriptors were last checked.  Otherwise a slow
  *                  handler would make a peer seem silent although its bytes
  *                  are waiting to be read.
- *   2 turn         hti_sched_round() runs actors and their timers, for about
+ *   2 actors       hti_sched_round() runs actors and their timers, for about
  *                  half a millisecond at most.
  *   3 tasks        Functions run that other threads have posted with
  *                  hti_loop_post().
  *   4 work         Functions run that this thread has deferred with
  *                  hti_loop_defer().  Connections write here, once in a round,
- *                  however many messages the turn has sent.
+ *                  however many messages the actors have sent.
  *   5 descriptors  If work is left, the loop checks the descriptors without
  *                  waiting.  Otherwise it tries to steal a runnable actor from
  *                  another loop.  If it expects a short pause (pause.h), it
@@ -121,8 +121,8 @@ struct hti_loop {
     int outer_fd; /* -1 if there is a thread */
     struct hti_io wake_io, timer_io;
     uint64_t armed_ns;     /* when timer_fd fires; UINT64_MAX: never */
-    uint64_t now_ms;       /* updated after the turn, and after a sleep */
-    bool was_long;         /* the last turn of its actors took long */
+    uint64_t now_ms;       /* updated after stage 2, and after a sleep */
+    bool was_long;         /* its actors took long in the last round */
     bool has_spare_slices; /* see hti_conn_take_slices() */
     bool expects; /* an actor or a task has run since polling last found nothing
                    */

@@ -137,16 +137,16 @@ enum hti_flush hti_conn_send_cipher(struct hti_conn *conn);
 bool hti_conn_has_left(const struct hti_conn *conn);
 
 /* Returns the number of bytes after which a connection stops reading or writing
- * for this round.  While the actors' turns are short, the share is small, so
+ * for this round.  While the rounds are short, the share is small, so
  * that a small message that has arrived is handled at once.  Between long
- * turns, a small share would starve the link, so the share is then most. */
+ * rounds, a small share would starve the link, so the share is then most. */
 static inline size_t hti_conn_share(const struct hti_conn *conn, size_t most)
 {
     return conn->loop->was_long ? most : HTI_LOOP_BATCH_BYTES / 2;
 }
 
 /* Returns how many slices of names and groups a new link sends or receives in
- * this round.  Between long turns, one slice would starve the link.  Only the
+ * this round.  Between long rounds, one slice would starve the link.  Only the
  * first link then gets more, or many new links would make the round long. */
 static inline unsigned hti_conn_take_slices(struct hti_conn *conn)
 {

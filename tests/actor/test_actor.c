@@ -75,7 +75,7 @@ static ht_err fill_a_batch(ht_actor *self, const ht_msg *msg, ht_call call)
     (void)msg;
     (void)call;
     ++*(int *)ht_state(self);
-    hti_sched_end_turn();
+    hti_sched_end_round();
     return HT_OK;
 }
 

@@ -151,8 +151,8 @@ TEST(test_bound_senders_find_a_receiver_away_from_home)
     atomic_store(&hti_actor_find(node, sink.pid)->pinned, false);
     /* The first sender wakes it on scheduler 0, where it never gets idle. */
     for (int round = 0; round < 4; round++) {
-        (void)hti_sched_round(node, 0, 4 * HTI_TURN_MESSAGES);
-        (void)hti_sched_round(node, 1, 4 * HTI_TURN_MESSAGES);
+        (void)hti_sched_round(node, 0, 4 * HTI_SLICE_ITEMS);
+        (void)hti_sched_round(node, 1, 4 * HTI_SLICE_ITEMS);
         wake_senders();
     }
     CHECK(hti_sched_peek(node, 0).more != hti_sched_peek(node, 1).more);

@@ -11,7 +11,7 @@
 #include "actor/sched/handoff.h"
 #include "tests/lib/check.h"
 
-#define TURN_BUDGET 256
+#define ROUND_BUDGET 256
 
 static uint64_t next_random(uint64_t *state)
 {
@@ -125,7 +125,7 @@ ht_node *host_new(struct host *host)
 
 void host_run(struct host *host)
 {
-    while (hti_sched_round(host->node, 0, TURN_BUDGET).more) {
+    while (hti_sched_round(host->node, 0, ROUND_BUDGET).more) {
     }
 }
 
@@ -134,17 +134,17 @@ void host_advance(struct host *host, uint64_t ms)
     uint64_t end = host->now_ns + ms * 1000000;
 
     for (;;) {
-        struct hti_round_result turn =
-            hti_sched_round(host->node, 0, TURN_BUDGET);
+        struct hti_round_result round =
+            hti_sched_round(host->node, 0, ROUND_BUDGET);
 
-        if (turn.more) {
+        if (round.more) {
             continue;
         }
-        if (turn.deadline_ns > end) {
+        if (round.deadline_ns > end) {
             break;
         }
-        if (turn.deadline_ns > host->now_ns) {
-            host->now_ns = turn.deadline_ns;
+        if (round.deadline_ns > host->now_ns) {
+            host->now_ns = round.deadline_ns;
         }
     }
     host->now_ns = end;
@@ -303,26 +303,26 @@ static void serve(struct host_sched *t)
 
     hti_sched_enter(node, t->index);
     while (!atomic_load(&t->host->stop)) {
-        struct hti_round_result turn =
-            hti_sched_round(node, t->index, TURN_BUDGET);
+        struct hti_round_result round =
+            hti_sched_round(node, t->index, ROUND_BUDGET);
 
-        if (turn.lost) {
+        if (round.lost) {
             return;
         }
-        if (turn.more || hti_sched_steal(node, t->index)) {
+        if (round.more || hti_sched_steal(node, t->index)) {
             continue;
         }
-        if (hti_sched_next_steal(node, t->index) < turn.deadline_ns) {
-            turn.deadline_ns = hti_sched_next_steal(node, t->index);
+        if (hti_sched_next_steal(node, t->index) < round.deadline_ns) {
+            round.deadline_ns = hti_sched_next_steal(node, t->index);
         }
         if (poll_watched(t)) {
             /* A descriptor cannot end this wait, so check often. */
             uint64_t soon = threads_now(NULL) + 200000;
 
-            turn.deadline_ns =
-                turn.deadline_ns < soon ? turn.deadline_ns : soon;
+            round.deadline_ns =
+                round.deadline_ns < soon ? round.deadline_ns : soon;
         }
-        wait_until(t, turn.deadline_ns);
+        wait_until(t, round.deadline_ns);
     }
     hti_sched_leave(node);
 }

@@ -45,9 +45,9 @@ ht_err host_start(struct host *host, const struct hti_rt_config *config);
 ht_node *host_new(struct host *host);
 /* Ends all actors and frees the node. */
 void host_free(struct host *host);
-/* Runs turns until there is nothing to do.  The clock does not move. */
+/* Runs rounds until there is nothing to do.  The clock does not move. */
 void host_run(struct host *host);
-/* Runs turns and moves the clock from deadline to deadline, by ms in total. */
+/* Runs rounds and moves the clock from deadline to deadline, by ms in total. */
 void host_advance(struct host *host, uint64_t ms);
 /* Reports fd as ready, if it is watched for one of events; then host_run(). */
 void host_ready(struct host *host, int fd, int events);
