@@ -9,6 +9,7 @@
 #include "addons/entity/data/data.h"
 #include "addons/entity/manager.h"
 #include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/work/record.h"
 #include "base/text/utf8.h"
 
 #define QUESTIONS_MAX 64

@@ -12,8 +12,8 @@
 #include "addons/entity/data/data.h"
 #include "addons/entity/data/review.h"
 #include "addons/entity/host/advance.h"
-#include "addons/entity/host/assigned.h"
 #include "addons/entity/settings.h"
+#include "addons/entity/state/assigned.h"
 #include "addons/entity/state/tally.h"
 #include "addons/entity/subprocess/agent/agent.h"
 #include "addons/entity/subprocess/parent/isolation.h"
@@ -137,9 +137,42 @@ static ht_err on_init(ht_actor *self, void *arg)
     return err;
 }
 
+static void type_free(struct hte_type *type)
+{
+    ht_metrics_remove(type->manager->node, type);
+    for (struct hte_member *m = TAILQ_FIRST(&type->members), *next; m != NULL;
+         m = next) {
+        next = TAILQ_NEXT(m, link);
+        free(m);
+    }
+    for (size_t i = 0; i < type->shards_cap; i++) {
+        if (type->shards[i] != NULL) {
+            hardtack__hub__owner__free_unpacked(type->shards[i]->owner, NULL);
+            free(type->shards[i]->pinned);
+            free(type->shards[i]);
+        }
+    }
+    hte_review_fini(type);
+    free(type->shards);
+    free(type->isolation);
+    free(type);
+}
+
+static void shard_map_fini(struct hte_manager *manager)
+{
+    struct hte_type *type = manager->types, *next;
+
+    HASH_CLEAR(hh, manager->types);
+    for (; type != NULL; type = next) {
+        next = type->hh.next;
+        type_free(type);
+    }
+    hts_kv_sync_fini(&manager->sync);
+}
+
 static void manager_free(struct hte_manager *manager)
 {
-    hte_shard_map_fini(manager);
+    shard_map_fini(manager);
     ht_stub_free(manager->lease.store);
     if (manager->memory != NULL) {
         hte_memory_free(manager->memory);
@@ -223,15 +256,6 @@ static ht_err configure(struct hte_manager *manager)
     return HT_OK;
 }
 
-static const struct hte_data_ops data_ops = {.job_loaded = hte_job_loaded,
-                                             .job_step = hte_job_step,
-                                             .job_end = hte_job_end,
-                                             .pause_take = hte_pause_take,
-                                             .review_adopt = hte_review_adopt,
-                                             .review_offer = hte_review_offer,
-                                             .review_cancel = hte_review_cancel,
-                                             .review_fini = hte_review_fini};
-
 static ht_err start_manager(ht_node *node, const ht_entity_config *config)
 {
     struct hte_manager *manager = calloc(1, sizeof(*manager));
@@ -248,7 +272,6 @@ static ht_err start_manager(ht_node *node, const ht_entity_config *config)
     }
     manager->node = node;
     manager->process_ops = &hte_real_processes;
-    manager->data_ops = &data_ops;
     manager->pieces_from = HTE_PIECES_FROM;
     manager->config = config != NULL ? *config : (ht_entity_config){0};
     err = configure(manager);

@@ -22,6 +22,7 @@
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/step/step.h"
 
 /* ---- service.c ----------------------------------------------------------- */
 

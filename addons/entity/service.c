@@ -2,10 +2,11 @@
 /* service.c - dispatches the messages that the entity manager receives: calls
  * and casts to entities, requests from the managers of other nodes, and the
  * methods of the service in hardtack/entity.proto. */
+#include "addons/entity/base/flat.h"
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/advance.h"
 #include "addons/entity/manager.h"
-#include "addons/entity/state/flat.h"
+#include "addons/entity/work/request.h"
 #include "addons/store/kv/request/client.h"
 
 #define EARLY_MAX 64

@@ -2,6 +2,7 @@
 /* test_entity.c - one promise or limit at a time, on simulated nodes. */
 #include <math.h>
 
+#include "addons/entity/work/request.h"
 #include "tests/entity/fixture.h"
 
 /* ---- calls and sleep ---------------------------------------------------- */

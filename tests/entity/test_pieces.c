@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_pieces.c - records with many posts and answers, to which changes are
  * appended.  way_storage compares each piece with its entity. */
+#include "addons/entity/work/record.h"
 #include "tests/entity/fixture.h"
 
 #define POSTS 300

@@ -2,7 +2,7 @@
 /* test_place.c - names, and which node should own which shard. */
 #include "tests/lib/check.h"
 
-#include "addons/entity/state/place.h"
+#include "addons/entity/base/place.h"
 
 #define SHARDS 256u
 #define NODES  11u

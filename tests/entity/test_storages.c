@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_storages.c - hosts whose storage fails, is full, is another one, or has
  * records of another release. */
+#include "addons/entity/work/record.h"
 #include "tests/entity/fixture.h"
 
 #define FOR_EVER UINT64_MAX

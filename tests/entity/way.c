@@ -5,6 +5,8 @@
  * The other storage can also fail as databases have: see world.h. */
 #include <assert.h>
 
+#include "addons/entity/work/post.h"
+#include "addons/entity/work/record.h"
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/state/changes.h"

@@ -5,8 +5,8 @@
  * accepted. */
 #include <assert.h>
 
+#include "addons/entity/base/flat.h"
 #include "addons/entity/manager.h"
-#include "addons/entity/state/flat.h"
 #include "proto/pb.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -10,7 +10,8 @@
 #ifndef HTE_ENTITY_DATA_DATA_H
 #define HTE_ENTITY_DATA_DATA_H
 
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/state/conditions.h"
+#include "addons/entity/work/job.h"
 
 /* The names under which a manager passes a request of the service to a host. */
 #define HTE_SCAN      "HtScan"
@@ -32,9 +33,6 @@ void hte_data_refuse(const struct hte_manager *manager,
                      ht_err err,
                      const char *format,
                      ...) __attribute__((format(printf, 4, 5)));
-void hte_data_answer(const struct hte_manager *manager,
-                     ht_call call,
-                     const ProtobufCMessage *reply);
 /* Returns the type with exactly this name.  Otherwise it refuses the call, and
  * returns NULL. */
 struct hte_type *hte_data_type(const struct hte_manager *manager,
@@ -137,23 +135,6 @@ void hte_watch_tick(struct hte_manager *manager);
 
 /* ---- write.c ------------------------------------------------------------- */
 
-/* The import or the rewrite of one entity. */
-struct hte_job {
-    struct hte_batch *batch;
-    size_t place; /* of its entry in the batch */
-    Hardtack__Entity__WriteRequest__What what;
-    bool replace;
-    /* The state, or with is_whole the record and its due time. */
-    struct hti_bytes data;
-    bool is_whole;
-    uint64_t due_ms;
-    bool compared, equal; /* with the record that the entity has read */
-    bool woken;           /* the job has started the entity's actor */
-    /* The job is done when this version of the entity is stored.  It is 0 until
-     * the job has made its change. */
-    uint64_t version;
-};
-
 /* Answers Write.  may_forward is false if another node has passed it on. */
 void hte_data_write(struct hte_manager *manager,
                     const Hardtack__Entity__WriteRequest *request,
@@ -161,11 +142,6 @@ void hte_data_write(struct hte_manager *manager,
                     bool may_forward);
 /* Returns whether the job may still begin its change. */
 bool hte_write_is_wanted(const struct hte_job *job);
-/* Reports the outcome of a job that no entity has, and frees the job.  why may
- * be NULL. */
-void hte_write_note(struct hte_job *job,
-                    Hardtack__Entity__Outcome__Is is,
-                    const char *why);
 void hte_batches_fini(struct hte_manager *manager);
 
 /* ---- job.c --------------------------------------------------------------- */
@@ -176,20 +152,12 @@ const char *hte_job_fill(struct hte_job *job,
                          const struct hte_type *type,
                          ht_bytes data,
                          char text[HTE_KEY_MAX]);
-/* Shows the job what its entity has read.  stored is NULL if that is damaged.
- */
-void hte_job_loaded(struct hte_job *job, const Stored *stored);
 /* Takes a step for an entity that is loaded and has a job.  The entity may be
  * lost afterwards. */
 void hte_job_step(struct hte_entity *e);
-void hte_job_end(struct hte_entity *e,
-                 Hardtack__Entity__Outcome__Is is,
-                 const char *why);
 
 /* ---- pause.c ------------------------------------------------------------- */
 
-/* Applies a change of the type's key `pause`. */
-void hte_pause_take(struct hte_type *type, const ht_kv_event *event);
 /* These two functions answer Pause and HTE_SETTLED. */
 void hte_data_pause(struct hte_manager *manager,
                     const Hardtack__Entity__PauseRequest *request,

@@ -10,20 +10,10 @@
  * it is unloaded before it can write again. */
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/work/post.h"
+#include "addons/entity/work/record.h"
 #include "base/text/utf8.h"
-
-void hte_job_end(struct hte_entity *e,
-                 Hardtack__Entity__Outcome__Is is,
-                 const char *why)
-{
-    struct hte_job *job = e->job;
-
-    e->job = NULL;
-    hte_posts_mark(e);
-    hte_write_note(job, is, why);
-}
 
 /* An import must not push the entities that are in use out of memory. */
 static void
@@ -59,42 +49,6 @@ static bool has_sound_posts(const Stored *stored)
     return true;
 }
 
-/* This is hte_record_due() for a record that is not loaded.  One with a stuck
- * post is due at once, because its owner counts that post when it loads it. */
-static uint64_t due_of(const Stored *stored, uint64_t wall_ms)
-{
-    uint64_t due_ms = UINT64_MAX;
-
-    for (size_t i = 0; i < stored->n_posts; i++) {
-        const Post *post = stored->posts[i];
-
-        due_ms =
-            hte_min(due_ms, hte_post_is_stuck(post) ? wall_ms : post->due_ms);
-    }
-    if (due_ms != UINT64_MAX) {
-        return hte_min(due_ms > 0 ? due_ms : 1, INT64_MAX);
-    }
-    return stored->state.len == 0 && stored->n_answers > 0
-               ? wall_ms + HTE_ANSWER_MS
-               : 0;
-}
-
-/* Makes the job write this record. */
-static void set_record(struct hte_job *job, Stored *stored, uint64_t wall_ms)
-{
-    struct hti_bytes packed = {0};
-
-    stored->format = HTE_FORMAT;
-    if (hti_bytes_add(&packed,
-                      hardtack__hub__record__get_packed_size(stored)) != NULL) {
-        (void)hardtack__hub__record__pack(stored, packed.data);
-    }
-    job->due_ms = due_of(stored, wall_ms);
-    job->is_whole = true;
-    hti_bytes_fini(&job->data);
-    job->data = packed;
-}
-
 /* Returns why the bytes are no record that could be loaded, or NULL. */
 static const char *take_record(struct hte_job *job,
                                const struct hte_type *type,
@@ -118,31 +72,10 @@ static const char *take_record(struct hte_job *job,
     } else if (hte_state_is_foreign(type, hte_bytes(stored->state), text)) {
         why = text;
     } else {
-        set_record(job, stored, hte_wall(type->manager));
+        hte_job_set_record(job, stored, hte_wall(type->manager));
     }
     hardtack__hub__record__free_unpacked(stored, NULL);
     return why;
-}
-
-static bool has_bytes(const struct hte_job *job, ht_bytes bytes)
-{
-    return hti_bytes_equal((ht_bytes){job->data.data, job->data.len}, bytes);
-}
-
-void hte_job_loaded(struct hte_job *job, const Stored *stored)
-{
-    struct hte_job found = {0};
-    Stored copy;
-
-    job->compared = true;
-    if (job->is_whole && stored != NULL) {
-        copy = *stored;
-        set_record(&found, &copy, 0);
-        job->equal =
-            !found.data.failed &&
-            has_bytes(job, (ht_bytes){found.data.data, found.data.len});
-        hti_bytes_fini(&found.data);
-    }
 }
 
 static void reload(struct hte_entity *e)
@@ -195,7 +128,7 @@ static void replace_damaged(struct hte_entity *e)
     struct hte_job *job = e->job;
 
     stored.state = (ProtobufCBinaryData){job->data.len, job->data.data};
-    set_record(job, &stored, 0);
+    hte_job_set_record(job, &stored, 0);
     if (job->data.failed) {
         finish(e, OUTCOME(AGAIN), ht_strerror(HT_ENOMEM));
     } else {

@@ -9,10 +9,7 @@
  * the pause.  No earlier write can take effect from then on, not even that of a
  * node which is cut off and knows nothing of the pause. */
 #include "addons/entity/data/data.h"
-#include "addons/entity/front/front.h"
-#include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "base/text/utf8.h"
 
 #define POLLS_MAX     64
 #define PAUSING(name) HARDTACK__ENTITY__PAUSE_REQUEST__WHAT__##name
@@ -29,51 +26,6 @@ struct poll {
     char refusal[HTE_KEY_MAX]; /* of a resumption, or "" */
     bool settled[HTE_SHARDS_MAX];
 };
-
-/* ---- the key ------------------------------------------------------------- */
-
-static void note_change(struct hte_type *type)
-{
-    if (type->hosted) {
-        ht_node_log(type->manager->node, HT_LOG_INFO, "HT-ENTITY-PAUSE",
-                    "type=%s state=%s", type->name,
-                    type->pause.since != 0 ? "paused" : "resumed");
-    }
-    for (uint32_t i = 0; i < type->shards_count; i++) {
-        type->shards[i]->horizon_ms = 0;
-        hte_due_schedule(type->shards[i]);
-        hte_front_follow(type->shards[i]);
-    }
-    for (struct hte_entity *e = type->entities; e != NULL; e = e->hh.next) {
-        hte_posts_mark(e);
-    }
-}
-
-/* A value that cannot be read still pauses the type. */
-void hte_pause_take(struct hte_type *type, const ht_kv_event *event)
-{
-    uint64_t before = type->pause.since;
-    Hardtack__Hub__Pause *is = NULL;
-
-    type->pause = (struct hte_pause){0};
-    if (event->kind == HT_KV_PUT) {
-        type->pause.since = type->pause.revision = event->value.revision;
-        is = hardtack__hub__pause__unpack(NULL, event->value.len,
-                                          event->value.data);
-    }
-    if (is != NULL) {
-        if (is->since != 0) {
-            type->pause.since = hte_min(is->since, type->pause.revision);
-        }
-        type->pause.importing = is->importing;
-        (void)hti_utf8_copy(type->pause.storage, sizeof(type->pause.storage),
-                            is->storage, strlen(is->storage));
-    }
-    hardtack__hub__pause__free_unpacked(is, NULL);
-    if (type->pause.since != before) {
-        note_change(type);
-    }
-}
 
 /* ---- reports ------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 
 #include "addons/entity/data/data.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
 #include "base/text/utf8.h"
 
 #define RELAY_MS (HTE_STORAGE_MS + 1000)
@@ -22,16 +22,6 @@ void hte_data_refuse(const struct hte_manager *manager,
     (void)hti_utf8_format_v(reason, sizeof(reason), format, args);
     va_end(args);
     (void)ht_reply_error(manager->self, call, err, reason);
-}
-
-void hte_data_answer(const struct hte_manager *manager,
-                     ht_call call,
-                     const ProtobufCMessage *reply)
-{
-    ht_args args = HT_REPLY_INIT;
-
-    ht_args_message(&args, reply);
-    (void)ht_args_reply(manager->self, call, &args);
 }
 
 struct hte_type *

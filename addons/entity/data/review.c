@@ -7,9 +7,9 @@
  * passes, so that unchanged code is never refused. */
 #include "addons/entity/data/review.h"
 
-#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/state/assigned.h"
 #include "base/text/utf8.h"
 
 /* After this time, an upgrade goes on with the history that the node knows. */

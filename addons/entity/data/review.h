@@ -12,7 +12,7 @@
 #define HTE_ENTITY_DATA_REVIEW_H
 
 #include "addons/entity/form/compare.h"
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/state/conditions.h"
 
 #define HTE_FORMS_MAX 64
 /* A review gives at most so many warnings, and so many refusals. */

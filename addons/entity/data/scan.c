@@ -4,6 +4,7 @@
 #include "addons/entity/data/data.h"
 #include "addons/entity/form/form.h"
 #include "addons/entity/host/host.h"
+#include "addons/entity/work/post.h"
 #include "base/text/utf8.h"
 #include "proto/arena.h"
 

@@ -6,8 +6,7 @@
 
 #include "addons/entity/data/data.h"
 #include "addons/entity/data/review.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
 #include "base/text/utf8.h"
 #include "proto/pb.h"
 

@@ -7,6 +7,7 @@
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/work/record.h"
 
 #define WALKS_MAX 64
 /* So many records are being read or wait for their turn, at most. */

@@ -7,25 +7,13 @@
  * whatever goes wrong on the way is reported as the outcome AGAIN. */
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
 #include "proto/arena.h"
 
 #define BATCHES_MAX 64
 #define MEMORY_MAX  ((size_t)4 << 20)
 
 typedef Hardtack__Entity__WriteRequest WriteRequest;
-typedef Hardtack__Entity__Outcome Outcome;
-
-struct hte_batch {
-    struct hte_queue_node link;
-    struct hte_type *type;
-    ht_call call;
-    uint64_t pause; /* of the request */
-    /* The jobs and the requests to other owners that have not ended. */
-    size_t waiting;
-    struct hti_arena *arena;
-    Hardtack__Entity__WriteReply reply;
-};
 
 /* The entries of a batch that another node owns. */
 struct part {
@@ -34,54 +22,15 @@ struct part {
     size_t places[];
 };
 
-static void batch_free(struct hte_batch *batch)
-{
-    hte_queue_move(&batch->link, NULL);
-    hti_arena_free(batch->arena);
-    free(batch);
-}
-
 void hte_batches_fini(struct hte_manager *manager)
 {
     while (manager->batches.count > 0) {
-        batch_free(HTI_CONTAINER(hte_queue_pop(&manager->batches),
-                                 struct hte_batch, link));
+        hte_batch_free(HTI_CONTAINER(hte_queue_pop(&manager->batches),
+                                     struct hte_batch, link));
     }
-}
-
-static void release(struct hte_batch *batch)
-{
-    if (--batch->waiting == 0) {
-        hte_data_answer(batch->type->manager, batch->call, &batch->reply.base);
-        batch_free(batch);
-    }
-}
-
-static void set_outcome(struct hte_batch *batch,
-                        size_t place,
-                        Hardtack__Entity__Outcome__Is is,
-                        const char *why)
-{
-    Outcome *outcome = batch->reply.outcomes[place];
-    char *copy = why != NULL ? hti_arena_text(batch->arena, why) : NULL;
-
-    outcome->is = is;
-    outcome->why = copy != NULL ? copy : outcome->why;
 }
 
 /* ---- the entities of this node ------------------------------------------- */
-
-void hte_write_note(struct hte_job *job,
-                    Hardtack__Entity__Outcome__Is is,
-                    const char *why)
-{
-    struct hte_batch *batch = job->batch;
-
-    set_outcome(batch, job->place, is, why);
-    hti_bytes_fini(&job->data);
-    free(job);
-    release(batch);
-}
 
 /* A write of an import must not land after the type has been resumed. */
 bool hte_write_is_wanted(const struct hte_job *job)
@@ -123,7 +72,7 @@ static void start_job(struct hte_batch *batch,
     struct hte_entity *e;
 
     if (job == NULL) {
-        set_outcome(batch, place, OUTCOME(AGAIN), why);
+        hte_batch_set_outcome(batch, place, OUTCOME(AGAIN), why);
         return;
     }
     *job = (struct hte_job){.batch = batch,
@@ -156,17 +105,19 @@ static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
     (void)self;
     for (size_t i = 0; i < part->count; i++) {
         if (reply != NULL && reply->n_outcomes == part->count) {
-            set_outcome(part->batch, part->places[i], reply->outcomes[i]->is,
-                        reply->outcomes[i]->why);
+            hte_batch_set_outcome(part->batch, part->places[i],
+                                  reply->outcomes[i]->is,
+                                  reply->outcomes[i]->why);
         } else {
-            set_outcome(part->batch, part->places[i],
-                        is_final ? OUTCOME(FAILED) : OUTCOME(AGAIN),
-                        answer->reason[0] != '\0' ? answer->reason
-                                                  : ht_strerror(answer->err));
+            hte_batch_set_outcome(part->batch, part->places[i],
+                                  is_final ? OUTCOME(FAILED) : OUTCOME(AGAIN),
+                                  answer->reason[0] != '\0'
+                                      ? answer->reason
+                                      : ht_strerror(answer->err));
         }
     }
     hardtack__entity__write_reply__free_unpacked(reply, NULL);
-    release(part->batch);
+    hte_batch_release(part->batch);
 }
 
 /* Sends the entries whose owner is that of the entry `first`, and clears their
@@ -229,7 +180,7 @@ batch_new(struct hte_type *type, const WriteRequest *request, ht_call call)
             hte_queue_move(&batch->link, batches);
             return batch;
         }
-        batch_free(batch);
+        hte_batch_free(batch);
     }
     hte_data_refuse(type->manager, call, HT_EOVERLOAD,
                     "too many imports are running");
@@ -249,7 +200,7 @@ static const char *place_entry(struct hte_batch *batch,
 
     (void)snprintf(name, sizeof(name), "%s/%s", type->name, id);
     if (hte_id_of(name) == NULL) {
-        set_outcome(batch, place, OUTCOME(FAILED), HTE_ID_RULE);
+        hte_batch_set_outcome(batch, place, OUTCOME(FAILED), HTE_ID_RULE);
         return NULL;
     }
     shard = hte_shard_find(type->manager, name);
@@ -257,7 +208,8 @@ static const char *place_entry(struct hte_batch *batch,
         start_job(batch, shard, request, place);
         return NULL;
     }
-    set_outcome(batch, place, OUTCOME(AGAIN), "its owner cannot be reached");
+    hte_batch_set_outcome(batch, place, OUTCOME(AGAIN),
+                          "its owner cannot be reached");
     return may_forward && shard != NULL && shard->token != 0
                ? shard->owner->node
                : NULL;
@@ -276,7 +228,7 @@ begin(struct hte_batch *batch, const WriteRequest *request, bool may_forward)
             send_part(batch, request, owners, i);
         }
     }
-    release(batch);
+    hte_batch_release(batch);
 }
 
 void hte_data_write(struct hte_manager *manager,

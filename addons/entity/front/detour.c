@@ -10,6 +10,7 @@
  * node does both. */
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
+#include "addons/entity/work/request.h"
 
 #define FRONTS_MAX 4096
 

@@ -7,22 +7,24 @@
  * The pending calls to one entity stand in a queue, and are sent in order.  If
  * one of them must be sent again, the whole queue is sent again from its
  * beginning.  The front numbers the calls, so the host recognises a repeated
- * call by its number.
+ * call by its number.  This file queues and sends the calls, and work/pending.c
+ * ends them.
  *
  * The front watches each call in order to learn when the caller cancels it.
  * Watching costs too much for a call that this node answers at once.  So the
  * watch begins only at the next tick of a periodic timer, or when the call goes
  * to another node.  That tick also starts a timer for the call's deadline, and
  * later ticks skip the call until the deadline timer fires. */
+#include "addons/entity/front/front.h"
+
 #include <assert.h>
 #include <hardtack/call.h>
 #include <sys/param.h>
 
-#include "addons/entity/front/front.h"
+#include "addons/entity/base/flat.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/state/flat.h"
-#include "base/text/utf8.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/pending.h"
 
 #define BYTES_MAX    ((size_t)64 << 20)
 #define PAUSE_MIN_MS 2
@@ -34,140 +36,14 @@
  * host. */
 #define CASTS_SENT_MAX 128
 #define DOWNS_MAX      2
-/* The front remembers for this long how many calls a full host has taken. */
-#define FULL_MS   1000
-#define FULL_TEXT "too many calls wait, or too many entities are busy"
 /* A call that was never sent fails this long before its deadline, so that its
  * caller learns that it was not carried out. */
 #define EARLY_MS (HTE_TICK_MS * 3 / 2)
 
-#define PENDING(link)                                                          \
-    HTI_CONTAINER(link, struct hte_pending_call, in_call_queue)
-
-static void mark(struct hte_call_queue *call_queue)
-{
-    hte_queue_move(&call_queue->marked,
-                   &call_queue->manager->marked_call_queues);
-}
-
-/* The next tick frees the call queue if it is empty.  Otherwise it marks the
- * call queue, whose pause may have found no memory for its timer. */
-static void mark_at_tick(struct hte_call_queue *call_queue)
-{
-    if (call_queue->marked.queue != &call_queue->manager->marked_call_queues) {
-        hte_queue_move(&call_queue->marked,
-                       &call_queue->manager->tick_call_queues);
-    }
-}
-
-/* ---- the end of a pending call
- * -------------------------------------------------- */
-
-/* Abandons the latest attempt, so that no answer to it arrives any more. */
-static void recall(struct hte_pending_call *pending)
-{
-    if (pending->flight.id != 0) {
-        (void)ht_call_cancel(pending->call_queue->manager->self,
-                             pending->flight);
-    }
-    if (pending->request != NULL) {
-        pending->request->pending = NULL;
-    }
-    hte_route_landed(pending);
-    pending->call_queue->sent -= pending->sent;
-    pending->maybe_done = pending->maybe_done || pending->sent;
-    pending->flight.id = 0;
-    pending->request = NULL;
-    pending->sent = false;
-}
-
-static void let_go(void *arg)
-{
-    struct hte_pending_call *pending = arg;
-
-    if (!pending->watched || atomic_exchange(&pending->half_freed, true)) {
-        hti_free(pending);
-    }
-}
-
-void hte_pending_free(struct hte_pending_call *pending)
-{
-    struct hte_call_queue *call_queue = pending->call_queue;
-
-    recall(pending);
-    if (call_queue->unsent == &pending->in_call_queue) {
-        call_queue->unsent = pending->in_call_queue.next;
-    }
-    (call_queue->unsent != NULL ? mark : mark_at_tick)(call_queue);
-    hte_timer_clear(call_queue->manager, &pending->timer);
-    hte_queue_move(&pending->for_tick, NULL);
-    hte_queue_move(&pending->in_call_queue, NULL);
-    hte_queue_move(&pending->of_caller, NULL);
-    call_queue->bytes -= pending->size;
-    call_queue->manager->pending_calls--;
-    call_queue->manager->pending_bytes -= pending->size;
-    call_queue->manager->casts -= pending->message.kind == KIND(CAST);
-    pending->call_queue = NULL;
-    let_go(pending);
-}
-
-static void
-tell_wrapped(struct hte_manager *manager, ht_call call, ht_bytes data)
-{
-    Hardtack__Entity__CallReply reply = HARDTACK__ENTITY__CALL_REPLY__INIT;
-    ht_args args = HT_REPLY_INIT;
-
-    reply.data = hte_binary(data);
-    ht_args_message(&args, &reply.base);
-    (void)ht_args_reply(manager->self, call, &args);
-}
-
-static void
-tell_error(struct hte_manager *manager, ht_call call, ht_err err, ht_bytes data)
-{
-    char reason[1024];
-
-    (void)hti_utf8_copy(reason, sizeof(reason), data.len > 0 ? data.data : "",
-                        data.len);
-    (void)ht_reply_error(manager->self, call, err, reason);
-}
-
-/* HT_ETIMEDOUT is left to the caller's own timer. */
-static void tell(struct hte_manager *manager,
-                 const struct hte_caller *caller,
-                 ht_err err,
-                 ht_bytes data)
-{
-    uint32_t sender;
-
-    if (caller->post != NULL) {
-        hte_post_answered(caller->post, err, data, TRIAL(UNTRIED));
-        return;
-    }
-    /* A caller of another node does not wait for the answers of others. */
-    sender = ht_send_as(ht_sender_id(~caller->from.pid));
-    if (caller->call.id == 0) {
-        manager->dropped += err != HT_OK;
-    } else if (err == HT_OK && caller->wrapped) {
-        tell_wrapped(manager, caller->call, data);
-    } else if (err == HT_OK) {
-        (void)ht_reply_ok(manager->self, caller->call, data.data, data.len);
-    } else if (err != HT_ETIMEDOUT || caller->deadline_ms == UINT64_MAX) {
-        tell_error(manager, caller->call, err, data);
-    }
-    (void)ht_send_as(sender);
-}
-
-static void finish(struct hte_pending_call *pending, ht_err err, ht_bytes data)
-{
-    tell(pending->call_queue->manager, &pending->caller, err, data);
-    hte_pending_free(pending);
-}
-
 /* ---- cancels ------------------------------------------------------------- */
 
 /* Tells the host that nobody waits for the call.  Cancelling the call between
- * the managers would not tell it that, because recall() also does so before it
+ * the managers would not tell it that, because the front also does so before it
  * sends a call again. */
 static void cancel_at_host(const struct hte_pending_call *pending)
 {
@@ -194,7 +70,7 @@ static void give_up(struct hte_pending_call *pending)
                pending->call_queue->shard->token != 0) {
         cancel_at_host(pending);
     }
-    finish(pending, HT_ETIMEDOUT, hti_bytes_of(""));
+    hte_pending_finish(pending, HT_ETIMEDOUT, hti_bytes_of(""));
 }
 
 static void on_cancelled(ht_actor *self, ht_call call, ht_err state, void *arg)
@@ -209,13 +85,6 @@ static void on_cancelled(ht_actor *self, ht_call call, ht_err state, void *arg)
     }
 }
 
-bool hte_pending_is_wanted(const struct hte_pending_call *pending)
-{
-    return pending->message.kind != KIND(CALL) ||
-           ht_call_left_ms(pending->call_queue->manager->self,
-                           pending->caller.call) != 0;
-}
-
 /* Watches the caller's call, and returns whether the answer is still wanted.
  * If there is no memory for the watch, the next tick tries again. */
 static bool watch(struct hte_pending_call *pending)
@@ -223,57 +92,16 @@ static bool watch(struct hte_pending_call *pending)
     if (pending->message.kind == KIND(CALL) && !pending->watched) {
         pending->watched = ht_call_watch(pending->call_queue->manager->self,
                                          pending->caller.call, on_cancelled,
-                                         let_go, pending) == HT_OK;
+                                         hte_pending_release, pending) == HT_OK;
     }
     return hte_pending_is_wanted(pending);
 }
 
 /* ---- answers ------------------------------------------------------------- */
 
-static void rewind_call_queue(struct hte_call_queue *call_queue, bool cut_off)
-{
-    for (struct hte_queue_node *s = call_queue->pending_calls.first;
-         s != NULL && s != call_queue->unsent; s = s->next) {
-        PENDING(s)->cut_off |= cut_off;
-        recall(PENDING(s));
-    }
-    call_queue->unsent = call_queue->pending_calls.first;
-}
-
-static void pause_call_queue(struct hte_call_queue *call_queue)
-{
-    struct hte_manager *manager = call_queue->manager;
-
-    hte_timer_set(manager, &call_queue->pause,
-                  hti_backoff_next(&call_queue->pauses, hte_now(manager),
-                                   ht_random(manager->node)));
-    mark_at_tick(call_queue);
-}
-
 static void on_pause(struct hte_timer *timer)
 {
-    mark(HTI_CONTAINER(timer, struct hte_call_queue, pause));
-}
-
-/* A call that a full host refuses is the predecessor of those that are on their
- * way, so the whole queue is sent again.  Those calls then count as possibly
- * done, and nobody may refuse them.  If new calls kept piling up behind them,
- * the two nodes would do nothing but repeat calls that expire. */
-static void note_full_host(const struct hte_pending_call *refused)
-{
-    struct hte_call_queue *call_queue = refused->call_queue;
-    uint64_t now_ms = hte_now(call_queue->manager);
-
-    if (refused->message.kind != KIND(CALL) || call_queue->shard->here ||
-        now_ms < call_queue->full_ms) {
-        return;
-    }
-    call_queue->full_ms = now_ms + FULL_MS;
-    call_queue->host_room = 0;
-    for (const struct hte_queue_node *s = refused->in_call_queue.previous;
-         s != NULL; s = s->previous) {
-        call_queue->host_room++;
-    }
+    hte_call_queue_mark(HTI_CONTAINER(timer, struct hte_call_queue, pause));
 }
 
 static bool is_host_full(struct hte_call_queue *call_queue)
@@ -284,26 +112,6 @@ static bool is_host_full(struct hte_call_queue *call_queue)
     return call_queue->full_ms != 0 &&
            call_queue->pending_calls.count >= call_queue->host_room &&
            hte_now(call_queue->manager) < call_queue->full_ms;
-}
-
-void hte_pending_answered(struct hte_pending_call *pending, const Reply *reply)
-{
-    if (reply->verdict == VERDICT(FULL)) {
-        note_full_host(pending);
-    }
-    if (reply->verdict == VERDICT(TAKEN) && pending->caller.post != NULL) {
-        hte_post_answered(pending->caller.post, (ht_err)reply->err,
-                          hte_bytes(reply->data), reply->trial);
-        hte_pending_free(pending);
-    } else if (reply->verdict == VERDICT(TAKEN)) {
-        finish(pending, (ht_err)reply->err, hte_bytes(reply->data));
-    } else if (reply->verdict == VERDICT(FULL) && !pending->maybe_done &&
-               pending->message.kind != KIND(CAST)) {
-        finish(pending, HT_EOVERLOAD, hti_bytes_of(FULL_TEXT));
-    } else {
-        rewind_call_queue(pending->call_queue, reply->err == HT_ENODEDOWN);
-        pause_call_queue(pending->call_queue);
-    }
 }
 
 /* False: the way to the host has failed. */
@@ -329,10 +137,10 @@ static void on_reply(ht_actor *self, const ht_reply *answer, void *arg)
         hte_pending_answered(pending, reply);
         hti_free(reply);
     } else if (answer->err == HT_ETOOBIG || answer->err == HT_EDENIED) {
-        finish(pending, answer->err, hti_bytes_of(answer->reason));
+        hte_pending_finish(pending, answer->err, hti_bytes_of(answer->reason));
     } else {
-        rewind_call_queue(pending->call_queue, answer->err == HT_ENODEDOWN);
-        pause_call_queue(pending->call_queue);
+        hte_call_queue_rewind(pending->call_queue, answer->err == HT_ENODEDOWN);
+        hte_call_queue_pause(pending->call_queue);
     }
 }
 
@@ -352,7 +160,7 @@ static void send_here(struct hte_pending_call *pending, uint64_t now_ms)
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
     if (hte_type_is_gone(pending->call_queue->shard->type)) {
-        finish(pending, HT_ENOPROC, hti_bytes_of(HTE_GONE_TEXT));
+        hte_pending_finish(pending, HT_ENOPROC, hti_bytes_of(HTE_GONE_TEXT));
         return;
     }
     reply.verdict =
@@ -393,9 +201,9 @@ static void send_away(struct hte_pending_call *pending, uint64_t now_ms)
                                 pending->message.kind <= KIND(CAST);
         count_sent(pending, now_ms);
     } else if (err == HT_ETOOBIG) {
-        finish(pending, err, hti_bytes_of(""));
+        hte_pending_finish(pending, err, hti_bytes_of(""));
     } else {
-        pause_call_queue(pending->call_queue);
+        hte_call_queue_pause(pending->call_queue);
     }
 }
 
@@ -420,25 +228,28 @@ static void send_pending(struct hte_pending_call *pending)
         (!call_queue->shard->here && !watch(pending))) {
         give_up(pending);
     } else if (pending->no_failover && pending->downs > 0) {
-        finish(pending, HT_ENODEDOWN,
-               hti_bytes_of(
-                   "a node went down while it had this call, and the type "
-                   "has no_failover"));
+        hte_pending_finish(
+            pending, HT_ENODEDOWN,
+            hti_bytes_of(
+                "a node went down while it had this call, and the type "
+                "has no_failover"));
     } else if (pending->downs >= DOWNS_MAX) {
-        finish(pending, HT_ENODEDOWN,
-               hti_bytes_of("two nodes went down while they had this call"));
+        hte_pending_finish(
+            pending, HT_ENODEDOWN,
+            hti_bytes_of("two nodes went down while they had this call"));
     } else if (message->repeated &&
                now_ms > pending->first_sent_ms + REPEAT_MS) {
-        finish(pending, HT_EFAILED, hti_bytes_of(HTE_FORGOTTEN_TEXT));
+        hte_pending_finish(pending, HT_EFAILED,
+                           hti_bytes_of(HTE_FORGOTTEN_TEXT));
     } else {
         update_age(pending, now_ms);
         message->timeout_ms = (uint32_t)hte_min(
             pending->caller.deadline_ms - now_ms, HT_INFINITE);
         message->token = call_queue->token;
         message->first =
-            PENDING(call_queue->pending_calls.first)->message.number;
+            HTE_PENDING_OF(call_queue->pending_calls.first)->message.number;
         message->previous =
-            before != NULL ? PENDING(before)->message.number : 0;
+            before != NULL ? HTE_PENDING_OF(before)->message.number : 0;
         (call_queue->shard->here ? send_here : send_away)(pending, now_ms);
     }
 }
@@ -458,10 +269,10 @@ static void follow_owner(struct hte_call_queue *call_queue)
 
     for (struct hte_queue_node *s = call_queue->pending_calls.first; s != NULL;
          s = s->next) {
-        PENDING(s)->downs += down && was_at_dead_host(PENDING(s));
-        PENDING(s)->cut_off = false;
+        HTE_PENDING_OF(s)->downs += down && was_at_dead_host(HTE_PENDING_OF(s));
+        HTE_PENDING_OF(s)->cut_off = false;
     }
-    rewind_call_queue(call_queue, false);
+    hte_call_queue_rewind(call_queue, false);
     call_queue->token = call_queue->shard->token;
     hte_timer_clear(call_queue->manager, &call_queue->pause);
     hti_backoff_init(&call_queue->pauses, PAUSE_MIN_MS, PAUSE_MAX_MS);
@@ -472,8 +283,9 @@ static bool find_shard(struct hte_call_queue *call_queue)
     call_queue->shard = hte_shard_find(call_queue->manager, call_queue->name);
     while (call_queue->shard == NULL && call_queue->pending_calls.count > 0 &&
            hte_type_find(call_queue->manager, call_queue->name) == NULL) {
-        finish(PENDING(call_queue->pending_calls.first), HT_ENOPROC,
-               hti_bytes_of("no node has this type of entity"));
+        hte_pending_finish(HTE_PENDING_OF(call_queue->pending_calls.first),
+                           HT_ENOPROC,
+                           hti_bytes_of("no node has this type of entity"));
     }
     hte_queue_move(&call_queue->in_shard, call_queue->shard != NULL
                                               ? &call_queue->shard->call_queues
@@ -487,13 +299,13 @@ static bool may_send(const struct hte_call_queue *call_queue)
            call_queue->pause.id.id == 0 &&
            call_queue->shard->type->pause.since == 0 &&
            (call_queue->sent < CASTS_SENT_MAX ||
-            PENDING(call_queue->unsent)->message.kind != KIND(CAST));
+            HTE_PENDING_OF(call_queue->unsent)->message.kind != KIND(CAST));
 }
 
 void hte_call_queue_step(struct hte_call_queue *call_queue)
 {
     if (call_queue->pending_calls.count == 0) {
-        mark_at_tick(call_queue);
+        hte_call_queue_mark_at_tick(call_queue);
         return;
     }
     if (!call_queue->manager->current ||
@@ -508,9 +320,10 @@ void hte_call_queue_step(struct hte_call_queue *call_queue)
     }
     for (size_t n = call_queue->pending_calls.count;
          n > 0 && may_send(call_queue); n--) {
-        bool traced = hte_trace_enter(&PENDING(call_queue->unsent)->trace);
+        bool traced =
+            hte_trace_enter(&HTE_PENDING_OF(call_queue->unsent)->trace);
 
-        send_pending(PENDING(call_queue->unsent));
+        send_pending(HTE_PENDING_OF(call_queue->unsent));
         hte_trace_leave(traced);
     }
 }
@@ -536,7 +349,7 @@ static struct hte_call_queue *call_queue_get(struct hte_manager *manager,
             hti_free(call_queue);
             return NULL;
         }
-        mark(call_queue);
+        hte_call_queue_mark(call_queue);
     }
     return call_queue;
 }
@@ -645,7 +458,7 @@ static void enter(struct hte_call_queue *call_queue,
     call_queue->bytes += pending->size;
     manager->pending_calls++;
     manager->pending_bytes += pending->size;
-    mark(call_queue);
+    hte_call_queue_mark(call_queue);
 }
 
 /* A cast may wait here for minutes.  So casts are accepted only while the front
@@ -673,8 +486,8 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     struct hte_pending_call *pending;
 
     if (hte_id_of(message->name) == NULL) {
-        tell(manager, caller, HT_ENOPROC,
-             hti_bytes_of("no entity can have this name"));
+        hte_caller_answer(manager, caller, HT_ENOPROC,
+                          hti_bytes_of("no entity can have this name"));
         return NULL;
     }
     hte_manager_use(manager);
@@ -683,7 +496,8 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
         message->age_ms == 0 && caller->deadline_ms != UINT64_MAX &&
         is_host_full(call_queue)) {
         manager->refused++;
-        tell(manager, caller, HT_EOVERLOAD, hti_bytes_of(FULL_TEXT));
+        hte_caller_answer(manager, caller, HT_EOVERLOAD,
+                          hti_bytes_of(HTE_FULL_TEXT));
         return NULL;
     }
     pending = call_queue != NULL && has_room(call_queue, message)
@@ -691,8 +505,9 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
                   : NULL;
     if (pending == NULL) {
         manager->refused++;
-        tell(manager, caller, HT_EOVERLOAD,
-             hti_bytes_of("this node keeps too many calls to entities"));
+        hte_caller_answer(
+            manager, caller, HT_EOVERLOAD,
+            hti_bytes_of("this node keeps too many calls to entities"));
         return NULL;
     }
     pending->caller = *caller;
@@ -718,7 +533,7 @@ void hte_front_offer(struct hte_manager *manager,
                   ? HT_OK
                   : HT_EOVERLOAD;
     }
-    tell(manager, caller, err, hti_bytes_of(""));
+    hte_caller_answer(manager, caller, err, hti_bytes_of(""));
 }
 
 /* ---- time ---------------------------------------------------------------- */
@@ -743,7 +558,7 @@ static void expire(struct hte_pending_call *pending, uint64_t now_ms)
                        shard->number, shard->type->name, shard->owner->node);
     }
     pending->call_queue->manager->expired++;
-    finish(pending, HT_EEXPIRED, hti_bytes_of(why));
+    hte_pending_finish(pending, HT_EEXPIRED, hti_bytes_of(why));
 }
 
 /* Starts the call's timer.  If the deadline is near or memory is short, the
@@ -802,7 +617,7 @@ void hte_front_tick(struct hte_manager *manager)
                           struct hte_call_queue, marked);
 
         if (call_queue->pending_calls.count > 0) {
-            mark(call_queue);
+            hte_call_queue_mark(call_queue);
         } else {
             call_queue_free(manager, call_queue);
         }
@@ -818,8 +633,8 @@ void hte_front_tick(struct hte_manager *manager)
 void hte_front_mark(struct hte_manager *manager)
 {
     while (manager->stalled.count > 0) {
-        mark(HTI_CONTAINER(manager->stalled.first, struct hte_call_queue,
-                           marked));
+        hte_call_queue_mark(HTI_CONTAINER(manager->stalled.first,
+                                          struct hte_call_queue, marked));
     }
 }
 
@@ -827,7 +642,7 @@ void hte_front_follow(const struct hte_shard *shard)
 {
     for (struct hte_queue_node *s = shard->call_queues.first; s != NULL;
          s = s->next) {
-        mark(HTI_CONTAINER(s, struct hte_call_queue, in_shard));
+        hte_call_queue_mark(HTI_CONTAINER(s, struct hte_call_queue, in_shard));
     }
 }
 
@@ -837,9 +652,9 @@ void hte_front_reroute(struct hte_manager *manager,
     for (struct hte_call_queue *call_queue = manager->call_queues;
          call_queue != NULL; call_queue = call_queue->hh.next) {
         if (call_queue->pending_calls.count > 0 &&
-            PENDING(call_queue->pending_calls.first)->route == route) {
-            rewind_call_queue(call_queue, false);
-            mark(call_queue);
+            HTE_PENDING_OF(call_queue->pending_calls.first)->route == route) {
+            hte_call_queue_rewind(call_queue, false);
+            hte_call_queue_mark(call_queue);
         }
     }
 }
@@ -850,8 +665,9 @@ void hte_front_fini(struct hte_manager *manager)
          call_queue != NULL; call_queue = next) {
         next = call_queue->hh.next;
         while (call_queue->pending_calls.count > 0) {
-            finish(PENDING(call_queue->pending_calls.first), HT_EFAILED,
-                   hti_bytes_of("the node stops; the call may have been done"));
+            hte_pending_finish(
+                HTE_PENDING_OF(call_queue->pending_calls.first), HT_EFAILED,
+                hti_bytes_of("the node stops; the call may have been done"));
         }
         call_queue_free(manager, call_queue);
     }

@@ -29,14 +29,6 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
 void hte_front_offer(struct hte_manager *manager,
                      const Request *message,
                      const struct hte_caller *caller);
-/* Ends the pending call without telling its caller. */
-void hte_pending_free(struct hte_pending_call *pending);
-/* Handles the host's reply.  The call either ends, or is sent again with the
- * rest of its queue. */
-void hte_pending_answered(struct hte_pending_call *pending, const Reply *reply);
-/* Returns false for a call whose caller has cancelled it or timed out.  Casts
- * and posts are always wanted. */
-bool hte_pending_is_wanted(const struct hte_pending_call *pending);
 /* Sends those calls of the queue that can be sent now. */
 void hte_call_queue_step(struct hte_call_queue *call_queue);
 /* Returns the first node of a list that has all pending calls of the actor with
@@ -67,9 +59,6 @@ HT_MUSTUSE ht_err hte_route_call(struct hte_pending_call *pending,
 /* Records how a call on the route has ended.  from_host is true if the host has
  * answered, and false if the path to it has failed. */
 void hte_route_heard(struct hte_route *route, bool from_host);
-/* Detaches the pending call from its route.  Call it whenever an attempt has
- * ended. */
-void hte_route_landed(struct hte_pending_call *pending);
 /* Casts the message to the shard's owner.  An error is ignored. */
 void hte_route_cast(const struct hte_call_queue *call_queue,
                     const char *variant,

@@ -19,7 +19,8 @@
  * host whose software is too old to check generations is never reached through
  * a third node. */
 #include "addons/entity/front/front.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/pending.h"
 #include "addons/store/kv/request/client.h"
 
 #define SILENT_MS   1000 /* until a way is tried, and for the answer then */
@@ -27,23 +28,6 @@
 #define UNUSED_MS   2000 /* after which no way is tried */
 #define FORGET_MS   60000
 #define MEMBERS_MAX 8 /* of the store, that are tried */
-#define NAME_BYTES  256
-
-struct hte_route {
-    UT_hash_handle hh;
-    struct hte_manager *manager;
-    const struct hte_type *type; /* of the latest request */
-    uint64_t generation;
-    size_t flights;
-    uint64_t used_ms;
-    uint64_t heard_ms; /* the last answer, or the first flight after none */
-    uint64_t try_ms;   /* no way is tried before */
-    size_t turn;       /* counts the ways that were tried */
-    bool broken, trying;
-    /* The third node of the way, and of the way that is tried; "": none. */
-    char via[NAME_BYTES], tried[NAME_BYTES];
-    char host[];
-};
 
 /* ---- sending ------------------------------------------------------------- */
 
@@ -159,14 +143,6 @@ void hte_route_heard(struct hte_route *route, bool from_host)
 {
     route->broken = !from_host;
     route->heard_ms = hte_now(route->manager);
-}
-
-void hte_route_landed(struct hte_pending_call *pending)
-{
-    if (pending->route != NULL) {
-        pending->route->flights--;
-        pending->route = NULL;
-    }
 }
 
 void hte_route_cast(const struct hte_call_queue *call_queue,

@@ -8,6 +8,8 @@
 #include "addons/entity/host/advance.h"
 
 #include "addons/entity/host/host.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/post.h"
 
 #define ADVANCE_MAX_MS (UINT64_C(100) * 366 * 86400000)
 #define TIMEOUT_MS     60000

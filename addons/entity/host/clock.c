@@ -8,8 +8,8 @@
  * sends no post early, and leaves no wrong time in stored data. */
 #include "addons/entity/host/advance.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/work/post.h"
 
 #define NOISE_MS 10 /* the two clocks are coarse, and are not read together */
 #define JUMP_MS  1000

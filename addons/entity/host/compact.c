@@ -9,7 +9,7 @@
  * packing, because those structs are rebuilt before the node does any further
  * work for the entity. */
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/work/request.h"
 
 #define REQUESTS_MAX 8
 #define BYTES_MAX    1024 /* of their answers */

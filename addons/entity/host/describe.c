@@ -4,7 +4,9 @@
  * Shards describes which node owns each shard (a group of entities that are
  * placed together). */
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/post.h"
+#include "addons/entity/work/request.h"
 #include "proto/arena.h"
 
 #define REPLY_MEMORY_MAX ((size_t)64 << 20)

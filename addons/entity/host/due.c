@@ -13,6 +13,8 @@
 #include <sys/param.h>
 
 #include "addons/entity/host/host.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/post.h"
 
 #define AHEAD_MS     60000
 #define LISTINGS_MAX 16 /* under way to a storage */

@@ -6,39 +6,19 @@
  * entity's data with all changes that the entity's actor has made.  So that
  * actor may end at any time, and its successor starts from the copy. */
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/state/conditions.h"
+#include "addons/entity/work/post.h"
+#include "addons/entity/work/request.h"
 #include "base/text/utf8.h"
 
-#define FAILURE_MIN_MS 100
-#define FAILURE_MAX_MS 10000
 /* The pause of an entity's posts after the storage has refused a write. */
 #define REFUSED_MS            UINT64_C(1000)
 #define REFUSED_DOUBLINGS_MAX 5
 
 #define ENTITY(link)          HTI_CONTAINER(link, struct hte_entity, activity)
 
-char *hte_entity_name(const struct hte_entity *e, char name[HTE_KEY_MAX])
-{
-    (void)snprintf(name, HTE_KEY_MAX, "%s/%s", e->type->name, e->id);
-    return name;
-}
-
-void hte_entity_mark(struct hte_entity *e)
-{
-    hte_queue_move(&e->marked, &e->manager->marked_entities);
-}
-
 /* ---- coming and going ---------------------------------------------------- */
-
-struct hte_entity *hte_entity_find(const struct hte_type *type, const char *id)
-{
-    struct hte_entity *e;
-
-    HASH_FIND_STR(type->entities, id, e);
-    return e;
-}
 
 static void make_sleepy(struct hte_entity *e)
 {
@@ -99,7 +79,7 @@ static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
                              .timer.fire = on_timer,
                              .pause.fire = on_pause};
     STAILQ_INIT(&e->kept);
-    hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
+    hti_backoff_init(&e->failures, HTE_FAILURE_MIN_MS, HTE_FAILURE_MAX_MS);
     memcpy(e->id, id, len + 1);
     if (e->type->isolation != NULL && !hte_isolated_new(e)) {
         free(e);
@@ -127,36 +107,6 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
         hte_entity_mark(e);
     }
     return e != NULL && hte_requests_expand(e) ? e : NULL;
-}
-
-void hte_entity_lose(struct hte_entity *e)
-{
-    if (e->job != NULL) {
-        e->manager->data_ops->job_end(e, OUTCOME(AGAIN),
-                                      "its owner has given it up");
-    }
-    hte_piece_drop(e);
-    hte_posts_free(e);
-    hte_requests_return(e, &e->done);
-    hte_requests_return(e, &e->held);
-    hte_requests_return(e, &e->running);
-    hte_requests_return(e, &e->waiting);
-    hte_slot_leave(e->manager, &e->slot);
-    if (e->isolated != NULL) {
-        hte_isolated_kill(e);
-    } else {
-        (void)ht_kill(e->manager->node, e->actor);
-    }
-    hte_timer_clear(e->manager, &e->timer);
-    hte_timer_clear(e->manager, &e->pause);
-    hte_queue_move(&e->activity, NULL);
-    hte_queue_move(&e->for_io, NULL);
-    hte_queue_move(&e->for_post, NULL);
-    hte_queue_move(&e->for_check, NULL);
-    hte_queue_move(&e->in_shard, &e->manager->lost);
-    HASH_DEL(e->type->entities, e);
-    e->shard = NULL;
-    hte_entity_mark(e);
 }
 
 /* A post whose change was refused would be handled again at once.  A pause is
@@ -231,24 +181,6 @@ static void take_change(struct hte_entity *e, struct hte_letter *letter)
         hte_shard_lose(e->shard); /* half of a change must not be stored */
     }
     ht_letter_free(letter);
-}
-
-void hte_entity_pause(struct hte_entity *e, const char *reason)
-{
-    ht_letter_free(e->failure);
-    e->failure = hte_letter_new(HTE_ANSWER, 0, "", hti_bytes_of(reason));
-    (void)hti_backoff_next(&e->failures, hte_now(e->manager),
-                           ht_random(e->manager->node));
-    if (e->isolated != NULL) {
-        e->isolated->generation = e->type->isolation->subprocess->generation;
-    }
-}
-
-void hte_entity_forgive(struct hte_entity *e)
-{
-    ht_letter_free(e->failure);
-    e->failure = NULL;
-    hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
 }
 
 static void set_failure(struct hte_entity *e, ht_bytes reason)
@@ -418,98 +350,11 @@ bool hte_entity_wake(struct hte_entity *e)
     return true;
 }
 
-void hte_entity_send(struct hte_entity *e, struct hte_letter *letter)
-{
-    if (e->isolated != NULL) {
-        hte_isolated_send(e, letter);
-        ht_letter_free(letter);
-    } else {
-        hte_instance_send(e->manager->node, e->actor, letter);
-    }
-}
-
-/* Without memory for the letter, a later step tries again. */
-void hte_entity_stop(struct hte_entity *e)
-{
-    struct hte_letter *letter =
-        e->stopping ? NULL : hte_letter_new(HTE_SLEEP, 0, "", (ht_bytes){0});
-
-    if (letter != NULL) {
-        e->stopping = true;
-        hte_entity_send(e, letter);
-    }
-}
-
-/* ---- steps --------------------------------------------------------------- */
-
-static void return_kept(struct hte_entity *e)
-{
-    struct hte_letter *letter;
-
-    while ((letter = STAILQ_FIRST(&e->kept)) != NULL &&
-           letter->number <= e->stored_version && hte_is_sure(e->manager)) {
-        STAILQ_REMOVE_HEAD(&e->kept, link);
-        STAILQ_NEXT(letter, link) = NULL;
-        hte_entity_send(e, letter);
-    }
-}
-
-/* Returns whether the entity's record is read, and is not in doubt. */
-static bool is_trusted(const struct hte_entity *e)
-{
-    return e->loaded && !e->doubted && !e->verifying;
-}
-
-bool hte_entity_is_settled(const struct hte_entity *e)
-{
-    return e->running.count + e->held.count == 0 &&
-           e->version == e->stored_version && STAILQ_EMPTY(&e->kept);
-}
-
-/* Returns false if the entity needs its timer, and there is no memory for the
- * timer. */
-static bool set_pause(struct hte_entity *e)
-{
-    bool retries = hte_record_has_work(e) && e->for_io.queue == NULL;
-    uint64_t at_ms =
-        hte_min(hte_deadlock_look(e), retries ? e->io_retry_ms : UINT64_MAX);
-
-    if (at_ms == UINT64_MAX) {
-        return true;
-    }
-    hte_timer_set(e->manager, &e->pause,
-                  at_ms - hte_min(at_ms, hte_now(e->manager)));
-    return e->pause.id.id != 0;
-}
-
-/* Returns whether the entity must be polled.  No event announces that the lease
- * is valid again, or that there is memory for an actor. */
-static bool needs_ticks(const struct hte_entity *e)
-{
-    return !hte_is_sure(e->manager) || (e->loaded && e->job != NULL) ||
-           (e->loaded && e->waiting.count > 0 && ht_ref_is_none(e->actor));
-}
-
-static void set_activity(struct hte_entity *e)
-{
-    struct hte_type *type = e->type;
-
-    if (!is_trusted(e) || !hte_entity_is_settled(e) ||
-        e->waiting.count + e->posts_out > 0 || e->job != NULL) {
-        hte_queue_move(&e->activity, !set_pause(e) || needs_ticks(e)
-                                         ? &type->polled
-                                         : &type->busy);
-    } else if (e->actor_waits) {
-        hte_queue_move(&e->activity, &type->engaged);
-    } else if (e->activity.queue != &type->idle &&
-               e->activity.queue != &type->sleepy) {
-        e->idle_ms = hte_now(e->manager);
-        hte_queue_move(&e->activity, &type->idle);
-    }
-}
+/* ---- falling asleep ------------------------------------------------------ */
 
 /* Returns when the entity must be loaded again.  One that is stored as always
- * due (stuck.c) is needed only for its next post, or it could never sleep. */
+ * due (work/stuck.c) is needed only for its next post, or it could never sleep.
+ */
 static uint64_t needed_ms(const struct hte_entity *e)
 {
     if (e->due_ms == HTE_ALWAYS_DUE && e->stuck_known > 0) {
@@ -535,44 +380,6 @@ void hte_entity_unload(struct hte_entity *e)
     hte_entity_lose(e);
     e->manager->marked_shards |=
         shard->state == HTE_CLOSING && shard->entities.count == 0;
-}
-
-static void fall_asleep(struct hte_entity *e)
-{
-    (ht_ref_is_none(e->actor) ? hte_entity_unload : hte_entity_stop)(e);
-}
-
-void hte_entity_step(struct hte_entity *e)
-{
-    hte_type_mark(e->type);
-    if (e->shard == NULL || !hte_requests_expand(e)) {
-        if (!e->in_io && ht_ref_is_none(e->actor)) {
-            hte_entity_free(e);
-        }
-        return;
-    }
-    if (is_trusted(e)) {
-        hte_slot_leave(e->manager, &e->slot);
-        hte_posts_step(e);
-        return_kept(e);
-        hte_requests_step(e);
-        hte_dedupe_shrink(e);
-    }
-    if (e->job != NULL && is_trusted(e)) {
-        e->manager->data_ops->job_step(e);
-        if (e->shard == NULL) {
-            return;
-        }
-    }
-    if (e->isolated != NULL) {
-        hte_gate_step_entity(e);
-    }
-    hte_record_step(e);
-    set_activity(e);
-    if (e->activity.queue == &e->type->sleepy ||
-        (e->shard->state == HTE_CLOSING && hte_entity_is_settled(e))) {
-        fall_asleep(e);
-    }
 }
 
 static void compact_newly_idle(struct hte_type *type, uint64_t now_ms)

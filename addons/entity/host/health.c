@@ -16,9 +16,8 @@
  *
  * If the backend is the key-value store itself, it is not checked.  A node that
  * cannot reach that store loses its lease, and so its entities, anyway. */
-#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
-#include "addons/store/kv/request/error.h"
+#include "addons/entity/state/assigned.h"
 #include "base/text/utf8.h"
 
 /* Time is counted in rounds, so a process that stood still loses nothing. */

@@ -19,9 +19,13 @@
  *
  * A write is denied if the token is outdated, or if the backend lacks the write
  * before it.  A read of the record tells the two apart (restore.c). */
+#include "addons/entity/work/record.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/state/conditions.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/job.h"
+#include "addons/entity/work/post.h"
+#include "addons/entity/work/request.h"
 
 /* The store must still have room for the lease's requests. */
 #define IO_MAX        512
@@ -269,7 +273,7 @@ static void load(struct hte_entity *e,
         return;
     }
     if (e->job != NULL) {
-        e->manager->data_ops->job_loaded(e->job, stored);
+        hte_job_loaded(e->job, stored);
     }
     if (err == HT_OK && !take_stored(e, stored)) {
         err = hte_load_error();
@@ -428,7 +432,7 @@ static void take_refusal(struct hte_entity *e, bool full)
     hte_storage_refused(e->type, e->id, why);
     hte_requests_refuse(e, full, why);
     if (e->job != NULL) {
-        e->manager->data_ops->job_end(e, OUTCOME(FAILED), why);
+        hte_job_end(e, OUTCOME(FAILED), why);
     }
     hte_entity_reset(e);
 }

@@ -16,10 +16,10 @@
  * them again with new fencing tokens, so that no write and no post that is
  * still under way with an old token has an effect. */
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
 #include "base/text/utf8.h"
 
-static void report(const struct hte_type *type, const char *cause)
+void hte_restore_report(const struct hte_type *type, const char *cause)
 {
     ht_node_log(type->manager->node, HT_LOG_WARN, "HT-ENTITY-RESTORED",
                 "type=%s dropped=%u text=%s", type->name,
@@ -35,7 +35,7 @@ void hte_restore_found(struct hte_entity *e)
                           "the storage has lost changes of %s, so this node "
                           "drops its shards and reads the entities again",
                           hte_entity_name(e, name));
-    report(type, cause);
+    hte_restore_report(type, cause);
     for (uint32_t i = 0; i < type->shards_count; i++) {
         hte_shard_lose(type->shards[i]);
     }
@@ -55,25 +55,4 @@ void hte_restore_suspect(struct hte_type *type)
             hte_due_schedule(type->shards[i]);
         }
     }
-}
-
-/* A node that runs alone may use the store, but its entities do not. */
-void hte_restore_of_store(struct hte_manager *manager, uint64_t since)
-{
-    if (manager->config.alone || since <= manager->restored) {
-        return;
-    }
-    manager->restored = since;
-    manager->current = manager->current && manager->revision >= since;
-    if (manager->lease.id > since) {
-        return;
-    }
-    for (const struct hte_type *type = manager->types; type != NULL;
-         type = type->hh.next) {
-        if (type->hosted) {
-            report(type, "the store was restored, so this node drops its "
-                         "shards and reads the entities again");
-        }
-    }
-    hte_lease_give_up(manager);
 }

@@ -5,10 +5,9 @@
  * A request that the backend has not answered within HTE_STORAGE_MS ends with
  * HT_ETIMEDOUT.  The request's memory stays allocated until the backend
  * answers, and that late answer is ignored. */
-#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/state/assigned.h"
 
 /* With so many answers missing, further requests wait for theirs. */
 #define OVERDUE_MAX 65536

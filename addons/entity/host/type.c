@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* type.c - makes this node a host of a type of entity, and starts the actor
  * that describes the type's service to tools. */
-#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 
 static void fill_in(const struct hte_manager *manager, ht_entity_type *spec)

@@ -5,8 +5,8 @@
  * delivery. */
 #include <string.h>
 
+#include "addons/entity/base/place.h"
 #include "addons/entity/instance/instance.h"
-#include "addons/entity/state/place.h"
 #include "base/report/invalid.h"
 #include "base/report/reserved.h"
 #include "base/text/utf8.h"

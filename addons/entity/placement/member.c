@@ -11,10 +11,10 @@
  *   EMPTY    It owns no shard, and waits briefly until the casts (one-way
  *            messages) that it has sent to entities are delivered.
  *   GONE     It has left. */
-#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/state/assigned.h"
+#include "addons/entity/state/conditions.h"
 #include "addons/store/kv/request/client.h"
 
 #define CASTS_MS 2000 /* how long an EMPTY node waits for its casts */
@@ -327,4 +327,26 @@ void hte_members_step(struct hte_manager *manager)
         keep_lease(manager);
     }
     leave(manager, owns);
+}
+
+/* A node that runs alone may use the store, but its entities do not. */
+void hte_restore_of_store(struct hte_manager *manager, uint64_t since)
+{
+    if (manager->config.alone || since <= manager->restored) {
+        return;
+    }
+    manager->restored = since;
+    manager->current = manager->current && manager->revision >= since;
+    if (manager->lease.id > since) {
+        return;
+    }
+    for (const struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->hosted) {
+            hte_restore_report(type,
+                               "the store was restored, so this node drops its "
+                               "shards and reads the entities again");
+        }
+    }
+    hte_lease_give_up(manager);
 }

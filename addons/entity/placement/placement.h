@@ -14,24 +14,13 @@
 #define HTE_ENTITY_PLACEMENT_PLACEMENT_H
 
 #include "addons/entity/instance/instance.h"
+#include "addons/entity/state/find.h"
 #include "addons/entity/state/state.h"
 #include "addons/entity/storage/storage.h"
 
 /* ---- shard_map.c --------------------------------------------------------- */
 
-/* These four functions look something up in the shard map, and return NULL if
- * it is not there.  The name of a type may be followed by "/ID", and
- * hte_shard_find() takes the name of an entity.  hte_type_get() adds a missing
- * type; it returns NULL without memory or if there are too many types. */
-struct hte_type *hte_type_find(const struct hte_manager *manager,
-                               const char *name);
-struct hte_type *hte_type_get(struct hte_manager *manager, const char *name);
-struct hte_shard *hte_shard_find(const struct hte_manager *manager,
-                                 const char *name);
-struct hte_member *hte_member_find(const struct hte_type *type,
-                                   const char *node);
 HT_MUSTUSE ht_err hte_shard_map_init(struct hte_manager *manager);
-void hte_shard_map_fini(struct hte_manager *manager);
 /* Returns whether a node with a member of the store is connected. */
 bool hte_sees_store(const struct hte_manager *manager);
 /* Asks the store for the next changes of the shard map, unless a request is in
@@ -46,6 +35,9 @@ void hte_shard_map_take(void *arg, const ht_kv_event *event);
 HT_MUSTUSE ht_err hte_lease_init(struct hte_manager *manager);
 /* Drops all shards at once, and asks the store to end the lease. */
 void hte_lease_give_up(struct hte_manager *manager);
+/* Drops all that this node has from before a restore of the replicated store.
+ * since is the revision with which the restored store has begun. */
+void hte_restore_of_store(struct hte_manager *manager, uint64_t since);
 /* Registers this node for the marked types, steps their shards, and keeps the
  * lease alive. */
 void hte_members_step(struct hte_manager *manager);
@@ -72,17 +64,5 @@ void hte_put(struct hte_manager *manager,
 /* Lets the type's shards take their next steps.  Returns how many of them this
  * node owns according to the shard map. */
 size_t hte_shards_step(struct hte_type *type);
-/* Stops hosting the shard at once.  Its entities end without another answer or
- * write. */
-void hte_shard_lose(struct hte_shard *shard);
-/* Reads the shard's key to confirm our token, unless a read is in progress. */
-void hte_shard_check(struct hte_shard *shard);
-/* Returns the shard and its fencing token in the form that a storage takes. */
-ht_entity_shard hte_shard_right(const struct hte_shard *shard);
-/* Returns whether the shard has come free without a handover, for example
- * because its owner went down. */
-bool hte_shard_was_orphan(const struct hte_shard *shard);
-/* Writes to why how the shard came to its owner, and returns why. */
-const char *hte_shard_why(const struct hte_shard *shard, char why[HTE_KEY_MAX]);
 
 #endif /* HTE_ENTITY_PLACEMENT_PLACEMENT_H */

@@ -29,9 +29,8 @@
 
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/state/conditions.h"
 #include "addons/entity/state/tally.h"
-#include "base/text/utf8.h"
 
 #define STABLE_MS  2000 /* without a change of members, before shards move */
 #define CLOSE_MS   2000
@@ -40,31 +39,6 @@
  * such as the store's leader, wait behind them for each of their turns. */
 #define ENDING_MAX 256
 #define LAST_MS    1000 /* for the last node of a type to finish its calls */
-
-ht_entity_shard hte_shard_right(const struct hte_shard *shard)
-{
-    return (ht_entity_shard){shard->type->name, shard->number,
-                             shard->type->epoch_text, shard->held};
-}
-
-bool hte_shard_was_orphan(const struct hte_shard *shard)
-{
-    return shard->token == 0 ? !shard->given_up
-                             : shard->owner->reason <= HTE_DOWN;
-}
-
-const char *hte_shard_why(const struct hte_shard *shard, char why[HTE_KEY_MAX])
-{
-#define REASON_TEXT(name, label, text) text,
-    static const char *const text[] = {HTE_REASONS(REASON_TEXT)};
-    const Owner *owner = shard->owner;
-
-    (void)hti_utf8_format(why, HTE_KEY_MAX, "%s %s",
-                          owner->before[0] != '\0' ? owner->before : "it",
-                          owner->no_storage ? "could not use the storage"
-                                            : text[owner->reason]);
-    return why;
-}
 
 static bool is_ours(const struct hte_shard *shard)
 {
@@ -86,19 +60,6 @@ static void mark_entities(const struct hte_shard *shard)
          s = s->next) {
         hte_entity_mark(HTI_CONTAINER(s, struct hte_entity, in_shard));
     }
-}
-
-void hte_shard_lose(struct hte_shard *shard)
-{
-    while (shard->entities.count > 0) {
-        hte_entity_lose(
-            HTI_CONTAINER(shard->entities.first, struct hte_entity, in_shard));
-    }
-    hte_due_clear(shard);
-    hte_stuck_clear(shard);
-    shard->state = HTE_AWAY;
-    hte_shards_mark(shard->type);
-    hte_due_schedule(shard);
 }
 
 /* ---- opening ------------------------------------------------------------- */
@@ -163,42 +124,6 @@ static void arrive(struct hte_shard *shard)
     } else {
         hte_tally(shard->type, &moves,
                   hti_hash_alike(move.why, strlen(move.why), 1), &move);
-    }
-}
-
-/* ---- confirming ---------------------------------------------------------- */
-
-/* After an error, the next tick asks again. */
-static void
-on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
-{
-    struct hte_shard *shard = arg;
-
-    (void)records;
-    (void)count;
-    if (shard->checking == shard->held && err == HT_OK) {
-        shard->checked = shard->checks;
-        while (shard->unchecked.count > 0) {
-            hte_entity_mark(HTI_CONTAINER(hte_queue_pop(&shard->unchecked),
-                                          struct hte_entity, for_check));
-        }
-    }
-    shard->checking = 0;
-    if (shard->unchecked.count > 0) {
-        hte_shards_mark(shard->type);
-    }
-}
-
-void hte_shard_check(struct hte_shard *shard)
-{
-    struct hte_manager *manager = shard->type->manager;
-    ht_entity_shard right = hte_shard_right(shard);
-
-    if (shard->checking == 0) {
-        shard->checking = shard->held;
-        shard->checks++;
-        hte_kv_storage.open(manager->store, manager->self, &right, on_checked,
-                            shard);
     }
 }
 

@@ -22,64 +22,18 @@
  *
  * The copy may be out of date.  So every write to these keys is conditional on
  * the revisions that this node has seen. */
-#include <hardtack/metrics.h>
 #include <inttypes.h>
 
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/error.h"
 #include "base/text/utf8.h"
 
-#define TYPES_MAX 1024
 /* How long a member of the store waits for a change.  Unlike with
  * ht_kv_watch_start(), one that hangs is left before a lease is over. */
 #define WAIT_MS 500
-
-/* ---- finding ------------------------------------------------------------- */
-
-struct hte_type *hte_type_find(const struct hte_manager *manager,
-                               const char *name)
-{
-    size_t len = hte_type_len(name);
-    struct hte_type *type;
-
-    HASH_FIND(hh, manager->types, name, len, type);
-    return type;
-}
-
-struct hte_type *hte_type_get(struct hte_manager *manager, const char *name)
-{
-    struct hte_type *type = hte_type_find(manager, name);
-    size_t len = hte_type_len(name);
-
-    if (type == NULL && HASH_COUNT(manager->types) < TYPES_MAX &&
-        (type = calloc(1, sizeof(*type))) != NULL) {
-        type->manager = manager;
-        memcpy(type->name, name, len);
-        TAILQ_INIT(&type->members);
-        HASH_ADD_KEYPTR(hh, manager->types, type->name, len, type);
-        if (!hti_in_table(&type->hh)) {
-            free(type);
-            return NULL;
-        }
-    }
-    return type;
-}
-
-struct hte_shard *hte_shard_find(const struct hte_manager *manager,
-                                 const char *name)
-{
-    const char *id = hte_id_of(name);
-    const struct hte_type *type =
-        id != NULL ? hte_type_find(manager, name) : NULL;
-
-    return type != NULL && type->shards_count != 0
-               ? type->shards[hte_shard_number(id, type->shards_count)]
-               : NULL;
-}
 
 static struct hte_shard *shard_get(struct hte_type *type, uint32_t number)
 {
@@ -105,17 +59,6 @@ static struct hte_shard *shard_get(struct hte_type *type, uint32_t number)
         type->shards[number] = shard;
     }
     return shard;
-}
-
-struct hte_member *hte_member_find(const struct hte_type *type,
-                                   const char *node)
-{
-    struct hte_member *m = TAILQ_FIRST(&type->members);
-
-    while (m != NULL && strcmp(m->name, node) != 0) {
-        m = TAILQ_NEXT(m, link);
-    }
-    return m;
 }
 
 /* ---- one key ------------------------------------------------------------- */
@@ -254,6 +197,49 @@ numbered(struct hte_type *type, const char *key, const char *what)
                : NULL;
 }
 
+static void note_change(struct hte_type *type)
+{
+    if (type->hosted) {
+        ht_node_log(type->manager->node, HT_LOG_INFO, "HT-ENTITY-PAUSE",
+                    "type=%s state=%s", type->name,
+                    type->pause.since != 0 ? "paused" : "resumed");
+    }
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        type->shards[i]->horizon_ms = 0;
+        hte_due_schedule(type->shards[i]);
+        hte_front_follow(type->shards[i]);
+    }
+    for (struct hte_entity *e = type->entities; e != NULL; e = e->hh.next) {
+        hte_posts_mark(e);
+    }
+}
+
+/* A value that cannot be read still pauses the type. */
+static void take_pause(struct hte_type *type, const ht_kv_event *event)
+{
+    uint64_t before = type->pause.since;
+    Hardtack__Hub__Pause *is = NULL;
+
+    type->pause = (struct hte_pause){0};
+    if (event->kind == HT_KV_PUT) {
+        type->pause.since = type->pause.revision = event->value.revision;
+        is = hardtack__hub__pause__unpack(NULL, event->value.len,
+                                          event->value.data);
+    }
+    if (is != NULL) {
+        if (is->since != 0) {
+            type->pause.since = hte_min(is->since, type->pause.revision);
+        }
+        type->pause.importing = is->importing;
+        (void)hti_utf8_copy(type->pause.storage, sizeof(type->pause.storage),
+                            is->storage, strlen(is->storage));
+    }
+    hardtack__hub__pause__free_unpacked(is, NULL);
+    if (type->pause.since != before) {
+        note_change(type);
+    }
+}
+
 static void
 take_key(struct hte_type *type, const char *key, const ht_kv_event *event)
 {
@@ -270,7 +256,7 @@ take_key(struct hte_type *type, const char *key, const ht_kv_event *event)
     } else if (strcmp(key, "storage") == 0) {
         take_storage(type, event);
     } else if (strcmp(key, "pause") == 0) {
-        type->manager->data_ops->pause_take(type, event);
+        take_pause(type, event);
     } else if (strncmp(key, "node/", 5) == 0) {
         take_member(type, key + 5, event);
     } else if ((shard = numbered(type, key, "pin/")) != NULL) {
@@ -366,37 +352,4 @@ ht_err hte_shard_map_init(struct hte_manager *manager)
     manager->sync.arg = manager;
     manager->current = manager->config.alone;
     return err;
-}
-
-static void type_free(struct hte_type *type)
-{
-    ht_metrics_remove(type->manager->node, type);
-    for (struct hte_member *m = TAILQ_FIRST(&type->members), *next; m != NULL;
-         m = next) {
-        next = TAILQ_NEXT(m, link);
-        free(m);
-    }
-    for (size_t i = 0; i < type->shards_cap; i++) {
-        if (type->shards[i] != NULL) {
-            hardtack__hub__owner__free_unpacked(type->shards[i]->owner, NULL);
-            free(type->shards[i]->pinned);
-            free(type->shards[i]);
-        }
-    }
-    type->manager->data_ops->review_fini(type);
-    free(type->shards);
-    free(type->isolation);
-    free(type);
-}
-
-void hte_shard_map_fini(struct hte_manager *manager)
-{
-    struct hte_type *type = manager->types, *next;
-
-    HASH_CLEAR(hh, manager->types);
-    for (; type != NULL; type = next) {
-        next = type->hh.next;
-        type_free(type);
-    }
-    hts_kv_sync_fini(&manager->sync);
 }

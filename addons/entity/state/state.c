@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* state.c - activates the entity manager, the actor that handles a node's
  * entities, when the node first uses them.  Activation starts the manager's
- * periodic timer and publishes its metrics. */
+ * periodic timer and publishes its metrics.  This file also packs the manager's
+ * answers to calls. */
 #include "addons/entity/state/state.h"
 
 void hte_manager_use(struct hte_manager *manager)
@@ -15,4 +16,14 @@ void hte_manager_use(struct hte_manager *manager)
             HT_OK) {
         (void)!hte_manager_show(manager); /* entities work without metrics */
     }
+}
+
+void hte_data_answer(const struct hte_manager *manager,
+                     ht_call call,
+                     const ProtobufCMessage *reply)
+{
+    ht_args args = HT_REPLY_INIT;
+
+    ht_args_message(&args, reply);
+    (void)ht_args_reply(manager->self, call, &args);
 }

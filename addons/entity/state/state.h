@@ -23,8 +23,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/entity/base/place.h"
 #include "addons/entity/inner.pb-c.h"
-#include "addons/entity/state/place.h"
 #include "addons/entity/state/queue.h"
 #include "addons/entity/storage/storage.h"
 #include "addons/store/kv/client/local_lease.h"
@@ -203,7 +203,7 @@ struct hte_shard {
     uint64_t next_ms;
     bool scheduled;
     struct hte_queue_node for_due;
-    /* The entities that have stuck posts, by id (host/stuck.c). */
+    /* The entities that have stuck posts, by id (work/stuck.c). */
     struct hte_stuck *stuck;
 };
 
@@ -329,7 +329,7 @@ struct hte_type {
      * has arrived, some of these pointers may be NULL. */
     struct hte_shard **shards;
     size_t shards_cap;
-    struct hti_overload overload; /* that its entities share: see host/shed.h */
+    struct hti_overload overload; /* that its entities share: see work/shed.h */
 };
 
 struct hte_clock {
@@ -428,7 +428,6 @@ struct hte_manager {
 
     /* The subprocesses (subprocess/parent/). */
     const struct hte_process_ops *process_ops;
-    const struct hte_data_ops *data_ops;
     _Atomic size_t event_bytes; /* of the processes' events that wait */
     LIST_HEAD(, hte_subprocess) subprocesses;
     struct hte_process *processes; /* by number */
@@ -556,7 +555,7 @@ struct hte_call_queue {
 /* ---- entities ------------------------------------------------------------ */
 
 /* A finished request is kept for its answer.  Its class says which limit or age
- * makes host/dedupe.c forget it. */
+ * makes work/dedupe.c forget it. */
 enum hte_class {
     HTE_NOT_DONE,
     HTE_VOLATILE,      /* it is not in the record */
@@ -568,13 +567,13 @@ enum hte_class {
 };
 
 /* The position of a post or an answer in the stored record, and its size there
- * (host/piece.c). */
+ * (work/piece.c). */
 struct hte_place {
     uint32_t number, bytes; /* 0: it is not there */
 };
 
 /* A call, cast or post at the entity's host.  It exists from its arrival until
- * nobody can repeat it (host/request.c). */
+ * nobody can repeat it (work/request.c). */
 struct hte_request {
     struct hte_queue_node in_stage, in_type;
     RB_ENTRY(hte_request) by_number, by_key;
@@ -631,7 +630,7 @@ struct hte_request {
     bool posting; /* it is a post of the entity to itself */
     bool changed; /* it has changed the entity */
     bool in_keys;
-    bool was_held_up; /* see host/shed.c */
+    bool was_held_up; /* see work/shed.c */
     /* The request is begun even if the node link to its front has ended. */
     bool stays;
     /* The answers to earlier requests of its front have been made durable. */
@@ -652,7 +651,7 @@ struct hte_request {
 #define HTE_REQUEST_OF(link, member)                                           \
     HTI_CONTAINER(link, struct hte_request, member)
 
-/* A durable message or timer of an entity that is in memory (host/post.c). */
+/* A durable message or timer of an entity that is in memory (work/post.c). */
 struct hte_post {
     RB_ENTRY(hte_post) by_due, by_id;
     struct hte_entity *entity;
@@ -747,7 +746,7 @@ struct hte_entity {
      * (host/compact.c). */
     struct hte_compact_answer *compacted;
     size_t answers_bytes;
-    /* These count the requests in ages, for the limits of host/dedupe.c. */
+    /* These count the requests in ages, for the limits of work/dedupe.c. */
     size_t keys_count, keyed_bytes, durable_bytes;
     /* Starts at 1, and grows whenever requests are returned to their fronts. */
     uint64_t chain;
@@ -819,6 +818,10 @@ HT_MUSTUSE ht_err hte_type_show(struct hte_type *type);
  * Until the first call the manager is idle, so a node that never uses entities
  * sends nothing to the store. */
 void hte_manager_use(struct hte_manager *manager);
+/* Answers a call to the manager with a protobuf message. */
+void hte_data_answer(const struct hte_manager *manager,
+                     ht_call call,
+                     const ProtobufCMessage *reply);
 
 /* Gives what the manager sends next the queue of the entity with that name or
  * id, so that one entity's large requests and answers do not delay those of

@@ -22,10 +22,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
-#include "addons/entity/state/flat.h"
-#include "addons/entity/state/place.h"
+#include "addons/entity/base/flat.h"
+#include "addons/entity/base/place.h"
 #include "addons/entity/storage/storage.h"
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/error.h"

@@ -7,13 +7,13 @@
  * manager then repeats the calls, as after any crash. */
 #include "addons/entity/subprocess/agent/agent.h"
 
-#include "addons/entity/form/form.h"
 #include <hardtack/args.h>
 #include <hardtack/node.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "addons/entity/state/place.h"
+#include "addons/entity/base/place.h"
+#include "addons/entity/form/form.h"
 #include "base/data/table.h"
 
 #define LEAVE       "Leave"

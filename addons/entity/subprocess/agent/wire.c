@@ -3,7 +3,7 @@
  * subprocess.  wire.h describes their format. */
 #include "addons/entity/subprocess/agent/wire.h"
 
-#include "addons/entity/state/place.h"
+#include "addons/entity/base/place.h"
 #include "base/text/utf8.h"
 
 /* Most records fit into this, and so need one allocation. */

@@ -8,10 +8,11 @@
  * sends those together with the answer, so they can simply run again.
  *
  * A crash report names the guilty request.  Without a report, each running
- * request gets a *strike* and becomes a suspect.  gate.c repeats the suspects
- * one at a time, and a later crash convicts one of them. */
+ * request gets a *strike* and becomes a suspect.  send/gate.c repeats the
+ * suspects one at a time, and a later crash convicts one of them. */
 #include "addons/entity/host/host.h"
 #include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/work/request.h"
 #include "base/text/utf8.h"
 
 /* A suspect that ran beside other requests is convicted with this many earlier

@@ -11,10 +11,10 @@
  *              The node gives up the shards.
  *
  * The next promoted process that offers the type makes it READY again. */
-#include "addons/entity/host/assigned.h"
+#include "addons/entity/data/review.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/state/assigned.h"
+#include "addons/entity/state/conditions.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 
 #define OFFERS_MAX 1024
@@ -247,7 +247,7 @@ static bool review(struct hte_offer *offer)
     if (offer->in_review) {
         return true;
     }
-    if (type->manager->data_ops->review_offer(type, offer, on_reviewed)) {
+    if (hte_review_offer(type, offer, on_reviewed)) {
         offer->in_review = true;
         offer->process->unchecked++;
     } else {
@@ -366,7 +366,7 @@ static ht_err host(struct hte_isolation *isolation, struct hte_offer *offer)
     }
     err = hte_type_host(isolation->type, &spec, offer->is.storage);
     if (err == HT_OK) {
-        offer->process->manager->data_ops->review_adopt(
+        hte_review_adopt(
             isolation->type,
             offer->form != NULL ? hte_form_unpack(offer->form->packed) : NULL,
             offer->is_reviewed);
@@ -564,7 +564,7 @@ void hte_offers_free(struct hte_process *process)
             hte_version_changed(type->isolation);
         }
         if (type != NULL) {
-            type->manager->data_ops->review_cancel(type, offer);
+            hte_review_cancel(type, offer);
         }
         next = offer->hh.next;
         hte_form_free(offer->form);

@@ -8,27 +8,8 @@
 #include <stdarg.h>
 
 #include "addons/entity/host/advance.h"
-#include "addons/entity/host/host.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 #include "base/text/utf8.h"
-
-#define STEP_MS 5
-
-void hte_process_fail(struct hte_process *process, const char *format, ...)
-{
-    struct hte_manager *manager = process->manager;
-    char why[512];
-    va_list args;
-
-    if (process->failed) {
-        return;
-    }
-    va_start(args, format);
-    (void)hti_utf8_format_v(why, sizeof(why), format, args);
-    va_end(args);
-    process->failed = true;
-    manager->process_ops->fail(manager->node, process->number, why);
-}
 
 void hte_process_refuse(struct hte_process *process, const char *format, ...)
 {
@@ -45,18 +26,6 @@ void hte_process_refuse(struct hte_process *process, const char *format, ...)
         (void)stpcpy(process->refusal, why);
     } else {
         manager->process_ops->warn(manager->node, process->number, line);
-    }
-}
-
-void hte_process_send(struct hte_process *process, struct hti_bytes *record)
-{
-    const struct hte_manager *manager = process->manager;
-    ht_err err = hte_wire_send(manager->process_ops, manager->node,
-                               process->number, record);
-
-    if (err != HT_OK && err != HT_ECLOSED) {
-        hte_process_fail(process, "a record for its entities was not sent: %s",
-                         ht_strerror(err));
     }
 }
 
@@ -119,11 +88,6 @@ static void subprocess_step(struct hte_subprocess *subprocess)
 static void on_timer(struct hte_timer *timer)
 {
     subprocess_step(HTI_CONTAINER(timer, struct hte_subprocess, timer));
-}
-
-void hte_subprocess_mark(struct hte_subprocess *subprocess)
-{
-    hte_timer_set(subprocess->manager, &subprocess->timer, STEP_MS);
 }
 
 /* ---- coming and going ---------------------------------------------------- */

@@ -9,26 +9,10 @@
  *
  * If the upgrade fails before the new code has run, the keys get their former
  * values back.  Otherwise no host might fit those shards. */
-#include "addons/entity/placement/placement.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 
 /* Each shard adds two conditions to the transaction. */
 #define BATCH_MAX 32
-
-/* Returns whether the shard's version was raised for code that has not run on
- * it yet. */
-static bool is_raised(const struct hte_shard *shard)
-{
-    return shard->raised_token == shard->token && shard->token != 0;
-}
-
-bool hte_version_fits(const struct hte_shard *shard)
-{
-    uint32_t version = shard->type->isolation->version;
-
-    return shard->type->manager->config.alone || shard->version == version ||
-           (shard->version > version && is_raised(shard));
-}
 
 void hte_version_changed(struct hte_isolation *isolation)
 {
@@ -48,8 +32,9 @@ static bool must_write(const struct hte_shard *shard)
 {
     uint32_t wanted = shard->type->spec.version;
 
-    return shard->here && (shard->version < wanted ||
-                           (shard->version > wanted && is_raised(shard)));
+    return shard->here &&
+           (shard->version < wanted ||
+            (shard->version > wanted && hte_version_is_raised(shard)));
 }
 
 static void put_version(struct hte_shard *shard, ht_kv_txn *txn)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* data_ops.c - implements the conditions of data_ops.h. */
-#include "addons/entity/state/data_ops.h"
+/* conditions.c - tells whether all hosts of a type have the service Data, and
+ * whether the type's code can use a stored state. */
+#include "addons/entity/state/conditions.h"
 
 #include "base/text/utf8.h"
 

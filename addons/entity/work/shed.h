@@ -8,10 +8,11 @@
  * out of its own mailbox.
  *
  * Thread: the manager's. */
-#ifndef HTE_ENTITY_HOST_SHED_H
-#define HTE_ENTITY_HOST_SHED_H
+#ifndef HTE_ENTITY_WORK_SHED_H
+#define HTE_ENTITY_WORK_SHED_H
 
-#include "addons/entity/host/host.h"
+#include "addons/entity/instance/instance.h"
+#include "addons/entity/state/state.h"
 
 /* Dates a new request back to when its call has entered the manager's mailbox.
  * The timeout of a local request has already lost that time. */
@@ -43,4 +44,4 @@ bool hte_shed_ended(struct hte_entity *e,
                     const struct hte_request *request,
                     struct hte_letter *answer);
 
-#endif /* HTE_ENTITY_HOST_SHED_H */
+#endif /* HTE_ENTITY_WORK_SHED_H */

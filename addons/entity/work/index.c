@@ -9,7 +9,7 @@
  *
  * The indexes are red-black trees, because hash tables would take too much
  * memory for each entity. */
-#include "addons/entity/host/host.h"
+#include "addons/entity/work/request.h"
 
 /* ---- by front and number ------------------------------------------------- */
 

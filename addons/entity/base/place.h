@@ -6,8 +6,8 @@
  * Each node computes the placement for itself, so all nodes must get equal
  * results, even if they run different releases of this library.  The results
  * depend only on the functions' arguments. */
-#ifndef HTE_ENTITY_STATE_PLACE_H
-#define HTE_ENTITY_STATE_PLACE_H
+#ifndef HTE_ENTITY_BASE_PLACE_H
+#define HTE_ENTITY_BASE_PLACE_H
 
 #include <hardtack/base.h>
 #include <sys/queue.h>
@@ -48,4 +48,4 @@ void hte_place_begin(struct hte_members *members, uint32_t shards);
 struct hte_member *
 hte_place_next(struct hte_members *members, uint32_t shard, uint32_t version);
 
-#endif /* HTE_ENTITY_STATE_PLACE_H */
+#endif /* HTE_ENTITY_BASE_PLACE_H */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* data_ops.h - what the lower modules of the entity manager know of the module
- * data/, which stands above them: the callbacks by which they tell it of
- * events, and the conditions that it puts on their work.
+/* conditions.h - declares the conditions that pauses, reviews and versions of
+ * states put on the manager's work.  The module data/ brings these about, and
+ * the modules below it obey them.
  *
  * Thread: the manager's actor. */
-#ifndef HTE_ENTITY_STATE_DATA_OPS_H
-#define HTE_ENTITY_STATE_DATA_OPS_H
+#ifndef HTE_ENTITY_STATE_CONDITIONS_H
+#define HTE_ENTITY_STATE_CONDITIONS_H
 
 #include "addons/entity/form/form.h"
 #include "addons/entity/state/state.h"
@@ -22,25 +22,6 @@ enum hte_review_event {
 typedef void (*hte_review_fn)(void *arg,
                               enum hte_review_event event,
                               const char *text);
-
-/* Each member is the function of data/data.h or data/review.h that has its name
- * with the prefix hte_. */
-struct hte_data_ops {
-    void (*job_loaded)(struct hte_job *job, const Stored *stored);
-    void (*job_step)(struct hte_entity *e);
-    void (*job_end)(struct hte_entity *e,
-                    Hardtack__Entity__Outcome__Is is,
-                    const char *why);
-    void (*pause_take)(struct hte_type *type, const ht_kv_event *event);
-    void (*review_adopt)(struct hte_type *type,
-                         struct hte_form *form,
-                         bool is_reviewed);
-    bool (*review_offer)(struct hte_type *type,
-                         struct hte_offer *offer,
-                         hte_review_fn fn);
-    void (*review_cancel)(struct hte_type *type, const void *arg);
-    void (*review_fini)(struct hte_type *type);
-};
 
 static inline bool hte_changes_are(const struct hte_manager *manager,
                                    const char *word)
@@ -69,4 +50,4 @@ bool hte_state_is_foreign(const struct hte_type *type,
                           ht_bytes state,
                           char why[HTE_KEY_MAX]);
 
-#endif /* HTE_ENTITY_STATE_DATA_OPS_H */
+#endif /* HTE_ENTITY_STATE_CONDITIONS_H */

@@ -4,10 +4,11 @@
  * also if the type's code runs in a subprocess.
  *
  * Thread: the manager's actor, but any thread for the first four functions. */
-#ifndef HTE_ENTITY_HOST_ASSIGNED_H
-#define HTE_ENTITY_HOST_ASSIGNED_H
+#ifndef HTE_ENTITY_STATE_ASSIGNED_H
+#define HTE_ENTITY_STATE_ASSIGNED_H
 
 #include "addons/entity/form/form.h"
+#include "addons/entity/state/find.h"
 #include "addons/entity/state/state.h"
 
 #define HTE_ASSIGNED_TEXT                                                      \
@@ -45,4 +46,4 @@ void hte_assigned_describe(const struct hte_type *type,
 /* Warns at intervals while another host leaves those copies stale. */
 void hte_assigned_watch(struct hte_type *type);
 
-#endif /* HTE_ENTITY_HOST_ASSIGNED_H */
+#endif /* HTE_ENTITY_STATE_ASSIGNED_H */

@@ -12,8 +12,8 @@
  *
  * Pieces are only an optimisation.  If memory is short, or the record has just
  * been read, the next write is a whole record. */
-#include "addons/entity/host/assigned.h"
-#include "addons/entity/host/host.h"
+#include "addons/entity/state/assigned.h"
+#include "addons/entity/work/record.h"
 #include "proto/pb.h"
 
 #define PIECE_COST    128  /* bytes that a storage takes beside the data */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* assigned.c - implements ht_entity_assign(), and serves the storages that keep
  * JSON copies of the states. */
-#include "addons/entity/host/assigned.h"
+#include "addons/entity/state/assigned.h"
 
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
 #include "addons/store/kv/request/client.h"
 #include "base/report/invalid.h"
 

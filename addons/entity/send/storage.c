@@ -5,7 +5,7 @@
  * If the process ends, its requests fail with an error that leaves their
  * outcome open.  The manager then repeats them, as it does when a database has
  * lost its connection. */
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
 
 /* A read returns a record with all its pieces, and no list is longer. */
 #define RECORDS_MAX (HT_ENTITY_PIECES_MAX + 1)

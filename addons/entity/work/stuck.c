@@ -5,10 +5,11 @@
  * An entity sleeps between the tries of a failing post, so its shard remembers
  * the count.  The next owner of the shard learns of a stuck post only when it
  * loads the entity.  So the first such entities of a shard are stored as always
- * due, which makes a new owner load them at once (due.c).  From then on, the
- * shard remembers when they really have work.  The other entities are due at
- * least once an hour. */
-#include "addons/entity/host/host.h"
+ * due, which makes a new owner load them at once (host/due.c).  From then on,
+ * the shard remembers when they really have work.  The other entities are due
+ * at least once an hour. */
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/post.h"
 
 /* Further entities of a shard are not counted. */
 #define ENTITIES_MAX 1000

@@ -34,7 +34,9 @@
  * carried out only if its key would still be here, had that try been done. */
 #include <sodium.h>
 
-#include "addons/entity/host/host.h"
+#include "addons/entity/instance/instance.h"
+#include "addons/entity/work/record.h"
+#include "addons/entity/work/request.h"
 
 #define KEYS_MAX 256 /* of callers */
 /* The age of a repetition lacks its time on the network, which nobody can

@@ -7,14 +7,13 @@
  *   - The entity's actor is in a process that has been replaced.  The actor
  *     finishes what it has begun and ends, and the request wakes the entity in
  *     the new process.
- *   - Suspects are being repeated (crash.c).  They run one at a time, and for a
- *     short while nothing else runs, so that a second crash points to one of
- *     them.
+ *   - Suspects are being repeated (subprocess/parent/crash.c).  They run one at
+ * a time, and for a short while nothing else runs, so that a second crash
+ * points to one of them.
  *   - The request has arrived after a crash, and those from before it, the
  *     seniors, have not ended yet.  Otherwise a client that keeps sending
  *     poison would crash each new process before any senior is answered. */
-#include "addons/entity/host/host.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
 
 /* A call of an entity with `interleave` may wait for a later call to the same
  * entity.  So during an upgrade, later calls go to the old actor after all if

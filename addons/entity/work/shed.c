@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* shed.c - refuses the calls of an overloaded entity (shed.h). */
-#include "addons/entity/host/shed.h"
+#include "addons/entity/work/shed.h"
 
+#include "addons/entity/state/find.h"
 #include "addons/entity/state/tally.h"
 
 /* A call counts for its type here only if it has waited in the manager's

@@ -1,171 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* request.c - takes a request for an entity through its stages on the node that
- * owns the entity.  A request is a call, a cast or a post (a durable message).
- *
- * 1. It is *waiting* until the entity can take it.
- * 2. It is *running* while the entity's actor handles it.
- * 3. Its answer is *held* until the entity's changes are stored, and until this
- *    node is sure that it still owns the entity.
- * 4. It is *done*, but stays in memory for as long as the caller's node may
- * send it again, so that it is not handled twice (dedupe.c). */
-#include "addons/entity/front/front.h"
+/* accept.c - accepts the requests of fronts in their order, begins them when
+ * their entity can take them, and releases their answers when the changes
+ * before them are stored.  work/request.c describes the stages of a request. */
 #include "addons/entity/host/host.h"
-#include "addons/entity/host/shed.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/subprocess/parent/isolation.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/work/pending.h"
+#include "addons/entity/work/request.h"
+#include "addons/entity/work/shed.h"
 
 /* The limit for the memory of all requests that wait on a node. */
 #define BYTES_MAX ((size_t)256 << 20)
+
 /* These three limits ensure that a record has room for the numbers of all
  * answers. */
 #define RUNNING_MAX       1024
 #define HELD_MAX          1024
 #define DONE_MAX          2048
 #define ANSWERS_BYTES_MAX ((size_t)16 << 20)
+
 /* The actor is ended if it does not answer in time.  It gets at least this
  * long, so that a caller's short timeout does not end it.  A handler that heeds
  * cancels may still stop earlier. */
 #define RUN_MIN_MS 6000
+
 /* The calls that a handler makes time out this much earlier than the handler,
  * so that it can still answer. */
 #define GRACE_MS 1000
-
-static void set_stage(struct hte_entity *e,
-                      struct hte_request *request,
-                      struct hte_queue *stage)
-{
-    if (request->in_stage.queue == &e->running) {
-        hte_index_drop_tag(e, request);
-    } else if (stage == &e->running) {
-        hte_index_add_tag(e, request);
-        hte_index_add_key(e, request);
-    }
-    if (request->senior && stage != &e->running && stage != &e->waiting) {
-        hte_gate_dismiss(e, request);
-    }
-    hte_queue_move(&request->in_stage, stage);
-    hte_index_set_age(e, request);
-    hte_queue_move(&request->in_type,
-                   stage == &e->waiting ? &e->type->waiting : NULL);
-}
-
-/* ---- arriving ------------------------------------------------------------ */
-
-/* Idle entities keep letters and requests, which must not grow for a rare
- * trace. */
-static struct hte_letter *call_letter(const Request *message,
-                                      const ht_trace *trace)
-{
-    size_t len = message->args.len,
-           more = trace->hops != 0 ? sizeof(*trace) : 0;
-    struct hte_letter *letter = hte_letter_new(HTE_CALL, 0, message->method,
-                                               (ht_bytes){NULL, len + more});
-
-    if (letter != NULL && len > 0) {
-        memcpy(letter->data.data, message->args.data, len);
-    }
-    if (letter != NULL && more > 0) {
-        memcpy(letter->data.data + len, trace, more);
-        letter->data.len = len;
-        letter->call.traced = true;
-    }
-    return message->user[0] != '\0' || message->vouched
-               ? hte_letter_add_user(letter, message->user)
-               : letter;
-}
-
-/* A repetition may have been done by another host, or before its caller lost
- * the answer.  HT_EOVERLOAD would say that it was not. */
-static bool may_be_shed(const Request *message)
-{
-    return message->kind == KIND(CALL) && message->timeout_ms != HT_INFINITE &&
-           !message->repeated && message->age_ms == 0;
-}
-
-struct hte_request *
-hte_request_new(struct hte_entity *e, const Request *message, ht_ref from)
-{
-    ht_trace trace = ht_trace_current();
-    struct hte_letter *letter = call_letter(message, &trace);
-    struct hte_request *request =
-        letter != NULL ? hti_alloc(sizeof(*request)) : NULL;
-    uint64_t now_ms = hte_now(e->manager);
-
-    if (request == NULL) {
-        ht_letter_free(letter);
-        return NULL;
-    }
-    letter->call.from = from;
-    letter->call.cast = hte_is_cast(&e->type->spec, message->method,
-                                    message->kind == KIND(CAST));
-    *request = (struct hte_request){
-        .kind = message->kind,
-        .answer = HARDTACK__HUB__ANSWER__INIT,
-        .letter = letter,
-        .first = message->first,
-        .previous = message->previous,
-        .revision =
-            message->kind == KIND(UNPOST) ? message->post : message->revision,
-        .run_ms = (uint32_t)hte_min(message->run_ms, HTE_POST_MS_MAX),
-        .keep = (uint8_t)(message->kind == KIND(POST) ? message->keep
-                                                      : KEEP(CHANGE)),
-        .caller = (uint16_t)(hti_overload_caller(from.node, from.pid) << 1 | 1),
-        .arrived_ms = now_ms,
-        .age_ms = message->age_ms,
-        .shed_ms = may_be_shed(message) ? message->timeout_ms : 0,
-        .deadline_ms = message->timeout_ms == HT_INFINITE
-                           ? UINT64_MAX
-                           : now_ms + message->timeout_ms,
-        .size = sizeof(*request) + strlen(message->method) +
-                strlen(message->user) + message->args.len};
-    if (trace.hops != 0 &&
-        (request->trace = hti_alloc(sizeof(trace))) != NULL) {
-        *request->trace = trace;
-    }
-    request->answer.front = message->front;
-    request->answer.number = message->number;
-    hte_dedupe_set_key(request, message->key);
-    e->manager->requests_bytes += request->size;
-    hte_index_add_number(e, request);
-    set_stage(e, request, &e->waiting);
-    return request;
-}
-
-void hte_reply(struct hte_manager *manager, ht_call call, const Reply *reply)
-{
-    ht_args args = HT_REPLY_INIT;
-
-    ht_args_message(&args, &reply->base);
-    (void)ht_args_reply(manager->self, call, &args);
-}
-
-static void
-tell(struct hte_entity *e, struct hte_request *request, Verdict verdict)
-{
-    Reply reply = HARDTACK__HUB__REPLY__INIT;
-
-    reply.verdict = verdict;
-    if (verdict == VERDICT(TAKEN) && request->answer.left_out &&
-        request->answer.err == HT_OK) {
-        reply.err = HT_EFAILED;
-        reply.data = hte_binary(
-            hti_bytes_of("it was done, but its answer was too large to keep"));
-    } else if (verdict == VERDICT(TAKEN)) {
-        reply.err = request->answer.err;
-        reply.data = request->answer.data;
-        reply.trial =
-            hte_dedupe_is_final(request) ? TRIAL(FINAL) : (Trial)request->trial;
-    }
-    if (request->pending != NULL) {
-        hte_pending_answered(request->pending, &reply);
-    } else if (request->call.id != 0) {
-        uint32_t sender = hte_send_for(e->id);
-
-        hte_reply(e->manager, request->call, &reply);
-        (void)ht_send_as(sender);
-        request->call.id = 0;
-    }
-}
 
 /* A request must not overtake an earlier one that was lost or refused. */
 static bool is_in_order(const struct hte_entity *e, const Request *message)
@@ -211,10 +71,11 @@ static Verdict admit(struct hte_entity *e,
     }
     if (request != NULL) {
         e->type->n.repeated++;
-        tell(e, request, VERDICT(AGAIN)); /* closes the earlier attempt */
+        hte_request_reply(e, request,
+                          VERDICT(AGAIN)); /* closes the earlier attempt */
         if (request->in_stage.queue == &e->done) {
             request->keeps = false;
-            set_stage(e, request, &e->held);
+            hte_request_set_stage(e, request, &e->held);
         }
     } else if ((request = hte_request_new(e, message, from)) != NULL) {
         hte_shed_backdate(e, request, call, other == NULL);
@@ -298,197 +159,6 @@ void hte_request_cancel(struct hte_manager *manager,
     }
 }
 
-/* ---- ending -------------------------------------------------------------- */
-
-static void drop_letter(struct hte_entity *e, struct hte_request *request)
-{
-    e->manager->requests_bytes -= request->size;
-    request->size = 0;
-    if (request->letter != NULL && request->letter->kind == HTE_ANSWER) {
-        e->answers_bytes -= request->letter->data.len;
-        e->manager->answers_bytes -= request->letter->data.len;
-    }
-    ht_letter_free(request->letter);
-    request->letter = NULL;
-}
-
-void hte_request_leave_out(struct hte_entity *e, struct hte_request *request)
-{
-    drop_letter(e, request);
-    request->answer.left_out |= request->answer.data.len > 0;
-    request->answer.data = (ProtobufCBinaryData){0};
-    hte_dedupe_changed(e, request);
-}
-
-void hte_request_free(struct hte_entity *e, struct hte_request *request)
-{
-    if (request->post != NULL) {
-        hte_post_returned(request->post);
-    }
-    hte_slot_leave(e->manager, &request->slot);
-    drop_letter(e, request);
-    hte_index_drop_number(e, request);
-    hte_index_drop_key(e, request);
-    set_stage(e, request, NULL);
-    request->durable = false;
-    hte_piece_note_answer(e, request);
-    if (request->answer.base.n_unknown_fields > 0) {
-        hte_unknown_free(&request->answer.base);
-    }
-    hti_free(request->trace);
-    hti_free(request);
-}
-
-static void give_back(struct hte_entity *e, struct hte_request *request)
-{
-    tell(e, request, VERDICT(AGAIN));
-    hte_request_free(e, request);
-}
-
-void hte_requests_return(struct hte_entity *e, struct hte_queue *stage)
-{
-    while (stage->count > 0) {
-        give_back(e, HTE_REQUEST_OF(stage->first, in_stage));
-    }
-    e->chain++;
-}
-
-void hte_requests_rewind(struct hte_entity *e)
-{
-    size_t later = e->running.count > 0 ? e->waiting.count : 0;
-
-    while (e->running.count > 0) {
-        struct hte_request *request =
-            HTE_REQUEST_OF(e->running.first, in_stage);
-
-        request->shed_ms = 0; /* it may have been done */
-        hte_index_drop_key(e, request);
-        set_stage(e, request, &e->waiting);
-    }
-    while (later-- > 0) {
-        hte_queue_move(hte_queue_pop(&e->waiting), &e->waiting);
-    }
-}
-
-/* Calls that have only read are left to be done again.  So are calls whose
- * changes came after the refused write, unless an earlier part of the call may
- * be stored already. */
-static bool needs_write(const struct hte_entity *e,
-                        const struct hte_request *request)
-{
-    if (request->in_stage.queue == &e->running) {
-        return request->changes != e->changes;
-    }
-    return (request->changed || request->kind > KIND(CAST)) &&
-           request->kind != KIND(WHERE) &&
-           request->version > e->stored_version &&
-           (request->version <= e->writing_version || request->kept ||
-            e->type->spec.interleave);
-}
-
-static void refuse_stage(struct hte_entity *e,
-                         const struct hte_queue *stage,
-                         bool full,
-                         const char *why)
-{
-    for (struct hte_queue_node *s = stage->first, *next; s != NULL; s = next) {
-        struct hte_request *request = HTE_REQUEST_OF(s, in_stage);
-        /* HT_EOVERLOAD says that no part of the call was done. */
-        bool in_parts = request->kept || e->type->spec.interleave;
-
-        next = s->next;
-        if (needs_write(e, request)) {
-            request->answer.err = full && !in_parts ? HT_EOVERLOAD : HT_EFAILED;
-            request->answer.data = hte_binary(hti_bytes_of(why));
-            request->trial = TRIAL(UNTRIED);
-            request->durable =
-                false; /* the sender of a post must not give up */
-            tell(e, request, VERDICT(TAKEN));
-            hte_request_free(e, request);
-        }
-    }
-}
-
-void hte_requests_refuse(struct hte_entity *e, bool full, const char *why)
-{
-    refuse_stage(e, &e->held, full, why);
-    refuse_stage(e, &e->running, full, why);
-}
-
-/* The changes of a cancelled call were dropped.  Others that came meanwhile,
- * such as those of init, must not make its repetitions get that answer. */
-static bool has_changed(const struct hte_entity *e,
-                        const struct hte_request *request,
-                        const struct hte_letter *answer)
-{
-    return request->in_stage.queue == &e->running &&
-           request->changes != e->changes &&
-           (answer == NULL || answer->err != HT_ECANCELLED ||
-            e->type->spec.interleave || request->kept);
-}
-
-/* Returns whether the handler of a post has failed.  A handler that has timed
- * out or crashed may have had its outside effects, so it has not. */
-static bool is_failed_try(const struct hte_entity *e,
-                          const struct hte_request *request,
-                          const struct hte_letter *answer)
-{
-    return request->kind == KIND(POST) &&
-           request->in_stage.queue == &e->running && answer != NULL &&
-           answer->err != HT_OK && answer->err != HT_ETIMEDOUT &&
-           answer->err != HT_ENODEDOWN;
-}
-
-void hte_request_end(struct hte_entity *e,
-                     struct hte_request *request,
-                     struct hte_letter *letter)
-{
-    bool is_dropped = request->kind == KIND(CALL) &&
-                      request->in_stage.queue == &e->running &&
-                      hte_shed_ended(e, request, letter);
-    bool changed = !is_dropped && has_changed(e, request, letter);
-    size_t bytes = letter != NULL ? letter->data.len : 0;
-
-    request->trial =
-        is_failed_try(e, request, letter) ? TRIAL(TRIED) : TRIAL(UNTRIED);
-    drop_letter(e, request);
-    request->letter = letter;
-    e->answers_bytes += bytes;
-    e->manager->answers_bytes += bytes;
-    request->answer.err = letter != NULL ? letter->err : HT_EFAILED;
-    request->answer.data =
-        letter != NULL &&
-                (request->kind != KIND(POST) || letter->err != HT_OK) &&
-                request->kind != KIND(CAST)
-            ? letter->data
-            : (ProtobufCBinaryData){0};
-    set_stage(e, request, &e->held);
-    if (request->post != NULL) {
-        hte_post_answered(request->post, (ht_err)request->answer.err,
-                          hte_bytes(request->answer.data),
-                          (Trial)request->trial);
-    }
-    hte_dedupe_remember(e, request, changed);
-    request->changed = changed;
-    request->version = e->version;
-    request->check =
-        e->type->spec.confirm && !changed ? e->shard->checks + 1 : 0;
-    hte_entity_mark(e);
-}
-
-void hte_request_answer(struct hte_entity *e,
-                        struct hte_request *request,
-                        ht_err err,
-                        ht_bytes data)
-{
-    struct hte_letter *letter = hte_letter_new(HTE_ANSWER, 0, "", data);
-
-    if (letter != NULL) {
-        letter->err = err;
-    }
-    hte_request_end(e, request, letter);
-}
-
 /* Sends a held answer, and returns true.  It returns false while the changes
  * before the answer are not stored or, with `confirm`, while the store has not
  * confirmed that this node owns the shard. */
@@ -502,19 +172,17 @@ static bool release(struct hte_entity *e, struct hte_request *request)
         hte_shard_check(e->shard);
         return false;
     }
-    tell(e, request, VERDICT(TAKEN));
+    hte_request_reply(e, request, VERDICT(TAKEN));
     if (request->posting) {
         hte_request_free(e, request);
         return true;
     }
     if (request->answer.of_post && request->answer.data.len == 0) {
-        drop_letter(e, request); /* the request may stay for long */
+        hte_request_drop_letter(e, request); /* the request may stay for long */
     }
-    set_stage(e, request, &e->done);
+    hte_request_set_stage(e, request, &e->done);
     return true;
 }
-
-/* ---- beginning ----------------------------------------------------------- */
 
 static void
 run(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
@@ -541,7 +209,7 @@ run(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
     e->probes = 0;
     e->handled++;
     e->type->n.calls++;
-    set_stage(e, request, &e->running);
+    hte_request_set_stage(e, request, &e->running);
     if (e->isolated != NULL) {
         /* The request keeps its letter, to run again after a crash. */
         request->claimed = false;
@@ -569,7 +237,7 @@ static void make_room(struct hte_entity *e, struct hte_request *request)
          s = next) {
         next = s->next;
         if (HTE_REQUEST_OF(s, in_stage)->kind <= KIND(CAST)) {
-            give_back(e, HTE_REQUEST_OF(s, in_stage));
+            hte_request_return(e, HTE_REQUEST_OF(s, in_stage));
         }
     }
     e->chain++;
@@ -629,7 +297,7 @@ static bool return_orphans(struct hte_entity *e,
     }
     for (; request != NULL; request = next) {
         next = waiting_from(e, hte_request_next(request), front);
-        give_back(e, request);
+        hte_request_return(e, request);
     }
     e->chain++;
     return true;
@@ -749,5 +417,39 @@ void hte_requests_step(struct hte_entity *e)
         may_overtake(e, HTE_REQUEST_OF(e->waiting.last, in_stage)) &&
         e->held.count + e->done.count < DONE_MAX) {
         hte_answer_where(e, HTE_REQUEST_OF(e->waiting.last, in_stage));
+    }
+}
+
+/* After an error, the next tick asks again. */
+static void
+on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_shard *shard = arg;
+
+    (void)records;
+    (void)count;
+    if (shard->checking == shard->held && err == HT_OK) {
+        shard->checked = shard->checks;
+        while (shard->unchecked.count > 0) {
+            hte_entity_mark(HTI_CONTAINER(hte_queue_pop(&shard->unchecked),
+                                          struct hte_entity, for_check));
+        }
+    }
+    shard->checking = 0;
+    if (shard->unchecked.count > 0) {
+        hte_shards_mark(shard->type);
+    }
+}
+
+void hte_shard_check(struct hte_shard *shard)
+{
+    struct hte_manager *manager = shard->type->manager;
+    ht_entity_shard right = hte_shard_right(shard);
+
+    if (shard->checking == 0) {
+        shard->checking = shard->held;
+        shard->checks++;
+        hte_kv_storage.open(manager->store, manager->self, &right, on_checked,
+                            shard);
     }
 }

@@ -6,7 +6,8 @@
  * that rewrites such a record preserves the fields that it does not know.  A
  * release whose records older nodes would misread raises the version.  Older
  * nodes then neither load nor overwrite those records. */
-#include "addons/entity/host/host.h"
+#include "addons/entity/instance/instance.h"
+#include "addons/entity/work/record.h"
 #include "proto/pb.h"
 
 #define FIELD_FORMAT 9 /* of a Record */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* post.c - delivers the posts of an entity that is in memory.  A post is a
- * durable message or timer that is stored with the sender's state.
+/* post.c - keeps the posts of an entity that is in memory, and handles their
+ * answers.  A post is a durable message or timer that is stored with the
+ * sender's state.  step/send_posts.c sends it.
  *
  * A post to the entity itself is handled like a call, and is removed in the
  * write that stores its effect.  A post to another entity takes four steps: it
@@ -16,61 +17,22 @@
  * The field due_ms of a post is the time of its next try.  While a retry makes
  * that time differ from the schedule of a repeated post, planned_ms keeps the
  * scheduled time. */
+#include "addons/entity/work/post.h"
+
 #include <inttypes.h>
 
-#include "addons/entity/front/front.h"
-#include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
-#include "addons/entity/state/data_ops.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/state/conditions.h"
 #include "addons/entity/state/tally.h"
+#include "addons/entity/work/pending.h"
+#include "addons/entity/work/record.h"
 #include "base/text/utf8.h"
 
-#define POSTING_MAX  64 /* under way on a node */
-#define OUT_MAX      8  /* of one entity */
-#define SLOT_MS      250
-#define CALL_MS      10000
 #define PAUSE_MIN_MS UINT64_C(1000)
 #define PAUSE_MAX_MS 3600000
-#define BEGUN_MAX    3
-#define APART_MS     2000
 #define ERROR_MAX    100 /* bytes that a post stores of its last error */
 
-bool hte_may_post(const struct hte_manager *manager)
-{
-    return manager->slots.count < POSTING_MAX && manager->current &&
-           hte_is_sure(manager);
-}
-
-void hte_slot_take(struct hte_manager *manager, struct hte_slot *slot)
-{
-    slot->since_ms = hte_now(manager);
-    hte_queue_move(&slot->link, &manager->slots);
-}
-
-void hte_slot_leave(struct hte_manager *manager, struct hte_slot *slot)
-{
-    if (slot->link.queue != NULL) {
-        manager->marked_due |= manager->slots.count >= POSTING_MAX;
-        hte_queue_move(&slot->link, NULL);
-    }
-}
-
-/* A slot is released after SLOT_MS, so that posts that wait for a dead node or
- * a slow entity do not stop the other posts. */
-void hte_slots_tick(struct hte_manager *manager)
-{
-    for (struct hte_queue_node *s = manager->slots.first, *next; s != NULL;
-         s = next) {
-        struct hte_slot *slot = HTI_CONTAINER(s, struct hte_slot, link);
-
-        next = s->next;
-        if (slot->since_ms + SLOT_MS <= hte_now(manager)) {
-            hte_slot_leave(manager, slot);
-        }
-    }
-}
-
-static bool is_to_self(const struct hte_post *post)
+bool hte_post_is_to_self(const struct hte_post *post)
 {
     return post->is->to[0] == '\0';
 }
@@ -180,14 +142,7 @@ void hte_posts_stored(struct hte_entity *e)
     e->posts_marked = true;
 }
 
-void hte_posts_mark(struct hte_entity *e)
-{
-    e->posts_marked = true;
-    hte_entity_mark(e);
-}
-
-/* Must follow each change of post->is. */
-static void change(struct hte_post *post, uint64_t due_ms)
+void hte_post_change(struct hte_post *post, uint64_t due_ms)
 {
     struct hte_entity *e = post->entity;
 
@@ -199,15 +154,14 @@ static void change(struct hte_post *post, uint64_t due_ms)
     hte_posts_mark(e);
 }
 
-/* Moves the next try, and leaves the schedule as it is. */
-static void try_at(struct hte_post *post, uint64_t due_ms)
+void hte_post_try_at(struct hte_post *post, uint64_t due_ms)
 {
     Post *is = post->is;
 
     if (is->every_ms != 0 && is->planned_ms == 0) {
         is->planned_ms = is->due_ms;
     }
-    change(post, due_ms);
+    hte_post_change(post, due_ms);
 }
 
 static void set_place(struct hte_post *post, bool aside)
@@ -269,7 +223,7 @@ void hte_posts_shift(struct hte_entity *e, int64_t by_ms)
                          post->request != NULL || post->pending != NULL;
 
         if (jump_ms != 0 && post->jump_ms == jump_ms && !was_tried) {
-            change(post, is->due_ms + (uint64_t)by_ms);
+            hte_post_change(post, is->due_ms + (uint64_t)by_ms);
         }
     }
 }
@@ -335,7 +289,7 @@ static void post_end(struct hte_post *post)
 /* Returns whether no other entity can have the post's key. */
 static bool is_private(const struct hte_post *post)
 {
-    return is_to_self(post) && post->is->gave_up_on[0] == '\0';
+    return hte_post_is_to_self(post) && post->is->gave_up_on[0] == '\0';
 }
 
 /* Points a post that has given up at its receiver again, to release it. */
@@ -354,7 +308,7 @@ static void withdraw(struct hte_post *post)
     if (is_private(post)) {
         post_free(post);
     } else if (is->due_ms > wall_ms && is->failures == 0 && !is->releasing &&
-               post->pending == NULL && !is_to_self(post)) {
+               post->pending == NULL && !hte_post_is_to_self(post)) {
         post_end(post); /* it has not been sent */
     } else {
         recall(post);
@@ -367,7 +321,7 @@ static void withdraw(struct hte_post *post)
         is->every_ms = 0;
         set_place(post, false);
         is->releasing = true;
-        change(post, wall_ms);
+        hte_post_change(post, wall_ms);
     }
 }
 
@@ -404,7 +358,7 @@ void hte_post_retire(struct hte_entity *e, uint64_t id)
         post->is->name[0] = '\0';
         post->is->every_ms = 0;
         post->is->replaced = true;
-        change(post, post->is->due_ms);
+        hte_post_change(post, post->is->due_ms);
     }
 }
 
@@ -417,7 +371,7 @@ static void end_pauses(struct hte_entity *e)
     RB_FOREACH(post, hte_post_ids, &e->post_ids)
     {
         if (post->is->failures > 0 && post->is->due_ms > wall_ms) {
-            try_at(post, wall_ms);
+            hte_post_try_at(post, wall_ms);
         }
     }
 }
@@ -434,7 +388,7 @@ void hte_posts_revive(struct hte_entity *e)
         if (post->is->tries != 0) {
             forget_failures(post->is);
         }
-        change(post, post->is->due_ms);
+        hte_post_change(post, post->is->due_ms);
     }
 }
 
@@ -476,17 +430,18 @@ static void replan(struct hte_post *post, uint64_t wall_ms)
     uint64_t at_ms;
 
     if (is->failures > 0 || is->begun > 0 || is->releasing) {
-        if (is->due_ms > wall_ms + pause_ms_after(is->failures) + APART_MS) {
-            try_at(post, wall_ms);
+        if (is->due_ms >
+            wall_ms + pause_ms_after(is->failures) + HTE_APART_MS) {
+            hte_post_try_at(post, wall_ms);
         }
     } else if (is->every_ms != 0 && is->round > 0 &&
                (at_ms = within_reach(is->due_ms, is->every_ms, wall_ms)) !=
                    is->due_ms) {
-        change(post, at_ms);
+        hte_post_change(post, at_ms);
     }
 }
 
-static void replan_all(struct hte_entity *e, uint64_t wall_ms)
+void hte_posts_replan(struct hte_entity *e, uint64_t wall_ms)
 {
     for (struct hte_post *post = RB_MIN(hte_post_ids, &e->post_ids);
          post != NULL; post = RB_NEXT(hte_post_ids, NULL, post)) {
@@ -537,7 +492,7 @@ static void report(const struct hte_post *post, ht_err err, ht_bytes reason)
               hti_hash_alike(f.method, strlen(f.method), cause), &f);
 }
 
-static void set_aside(struct hte_post *post)
+void hte_post_set_aside(struct hte_post *post)
 {
     struct hte_entity *e = post->entity;
     char name[HTE_KEY_MAX];
@@ -547,13 +502,10 @@ static void set_aside(struct hte_post *post)
                 post->is->to, post->is->method);
     e->type->n.posts_set_aside++;
     set_place(post, true);
-    change(post, post->is->due_ms);
+    hte_post_change(post, post->is->due_ms);
 }
 
-/* Returns whether the post has used up its tries if `more` of them fail.  It
- * has not while an earlier release hosts one of the two types, because that
- * host might lose the limits, or let a late copy succeed. */
-static bool runs_out(const struct hte_post *post, uint32_t more)
+bool hte_post_runs_out(const struct hte_post *post, uint32_t more)
 {
     const struct hte_entity *e = post->entity;
     const Post *is = post->is;
@@ -563,7 +515,8 @@ static bool runs_out(const struct hte_post *post, uint32_t more)
     if (is->tries == 0 || (uint64_t)is->tried + more < is->tries) {
         return false;
     }
-    target = is_to_self(post) ? e->type : hte_type_find(e->manager, is->to);
+    target =
+        hte_post_is_to_self(post) ? e->type : hte_type_find(e->manager, is->to);
     return target != NULL && hte_data_is_served(target, why) &&
            hte_data_is_served(e->type, why);
 }
@@ -575,10 +528,10 @@ static bool gives_up(const struct hte_post *post, Trial trial)
     if (post->is->releasing) {
         return false;
     }
-    if (!is_to_self(post) && post->is->otherwise[0] != '\0') {
+    if (!hte_post_is_to_self(post) && post->is->otherwise[0] != '\0') {
         return trial == TRIAL(FINAL);
     }
-    return trial == TRIAL(TRIED) && runs_out(post, 0);
+    return trial == TRIAL(TRIED) && hte_post_runs_out(post, 0);
 }
 
 static void give_up(struct hte_post *post, uint64_t wall_ms)
@@ -587,14 +540,14 @@ static void give_up(struct hte_post *post, uint64_t wall_ms)
 
     post->entity->type->n.posts_given_up++;
     if (is->otherwise[0] == '\0') {
-        set_aside(post);
+        hte_post_set_aside(post);
         return;
     }
     move_text(&is->gave_up_on, &is->to);
     move_text(&is->method, &is->otherwise);
     is->tries = is->timeout_ms = is->begun = 0;
     forget_failures(is);
-    change(post, wall_ms);
+    hte_post_change(post, wall_ms);
 }
 
 /* Without memory, the post is left with no error. */
@@ -628,8 +581,8 @@ failed(struct hte_post *post, ht_err err, ht_bytes reason, Trial trial)
     } else {
         /* The pause is random, so that posts that have made each other fail do
          * not collide again. */
-        try_at(post, wall_ms + pause_ms -
-                         ht_random(e->manager->node) % (pause_ms / 4));
+        hte_post_try_at(post, wall_ms + pause_ms -
+                                  ht_random(e->manager->node) % (pause_ms / 4));
     }
 }
 
@@ -640,15 +593,15 @@ static void succeeded(struct hte_post *post, uint64_t wall_ms)
     post->entity->type->n.posts += !is->releasing;
     forget_failures(is);
     turn_back(is);
-    is->releasing = !is->releasing && !is_to_self(post);
+    is->releasing = !is->releasing && !hte_post_is_to_self(post);
     if (is->releasing) {
-        change(post, is->due_ms);
+        hte_post_change(post, is->due_ms);
     } else if (is->every_ms != 0) {
         uint64_t next_ms = next_round_ms(is, wall_ms);
 
         is->round++;
         is->planned_ms = 0;
-        change(post, next_ms);
+        hte_post_change(post, next_ms);
     } else {
         post_end(post);
     }
@@ -669,7 +622,7 @@ void hte_post_answered(struct hte_post *post,
      * refused without being run, which does not clear it. */
     if (err == HT_ENODEDOWN) {
         post->is->begun += 2;
-    } else if (err == HT_OK || (is_to_self(post) && !paused)) {
+    } else if (err == HT_OK || (hte_post_is_to_self(post) && !paused)) {
         post->is->begun = 0;
     }
     if (err == HT_OK || (err == HT_ENOPROC && post->is->releasing)) {
@@ -679,118 +632,7 @@ void hte_post_answered(struct hte_post *post,
     }
 }
 
-/* ---- sending ------------------------------------------------------------- */
-
-static void send_to_self(struct hte_post *post, Request *message)
-{
-    message->timeout_ms = HT_INFINITE;
-    post->request = hte_request_new(post->entity, message, (ht_ref){0});
-    if (post->request == NULL) {
-        hte_post_answered(post, HT_ENOMEM, hti_bytes_of(""), TRIAL(UNTRIED));
-        return;
-    }
-    post->request->post = post;
-    post->request->posting = true;
-    post->request->letter->call.post = post->is->id;
-}
-
-/* A try of a post with limits counts only if its answer arrives, so the sender
- * waits for as long as the handler may take. */
-static uint64_t patience_ms(const Post *is)
-{
-    if (is->releasing || (is->tries == 0 && is->timeout_ms == 0)) {
-        return CALL_MS;
-    }
-    return (uint64_t)CALL_MS +
-           (is->timeout_ms != 0 ? is->timeout_ms : HTE_POST_MS);
-}
-
-static void send_to_other(struct hte_post *post, Request message)
-{
-    const struct hte_entity *e = post->entity;
-    char key[HTE_KEY_MAX];
-
-    (void)snprintf(key, sizeof(key), "%s/%s %" PRIu64 " %" PRIu64,
-                   e->type->name, e->id, post->is->id, post->is->round);
-    message.name = post->is->to;
-    message.key = key;
-    message.revision = e->manager->revision;
-    if (post->is->releasing) {
-        message.kind = KIND(RELEASE);
-        message.revision = e->shard->held;
-        message.args.len = 0;
-    } else if (post->is->tries != 0) {
-        message.keep = post->is->otherwise[0] != '\0' && runs_out(post, 1)
-                           ? KEEP(ERROR)
-                           : KEEP(SUCCESS);
-    }
-    post->pending = hte_pending_new(
-        e->manager, &message,
-        &(struct hte_caller){.post = post,
-                             .deadline_ms =
-                                 hte_now(e->manager) + patience_ms(post->is)});
-}
-
-static void send_post(struct hte_post *post, uint64_t wall_ms)
-{
-    Request message = HARDTACK__HUB__REQUEST__INIT;
-    struct hte_entity *e = post->entity;
-
-    message.kind = KIND(POST);
-    message.method = post->is->method;
-    message.args = post->is->args;
-    message.run_ms = post->is->timeout_ms;
-    if (!post->is->releasing) {
-        e->type->n.posts_late_us += (wall_ms - post->is->due_ms) * 1000;
-    }
-    if (is_to_self(post)) {
-        send_to_self(post, &message);
-    } else {
-        send_to_other(post, message);
-    }
-    if (post->request != NULL || post->pending != NULL) {
-        e->posts_out++;
-        hte_slot_take(e->manager, post->request != NULL ? &post->request->slot
-                                                        : &post->slot);
-    }
-}
-
-/* Returns whether this post may have crashed the entity's previous owner. */
-static bool is_suspect(const struct hte_post *post)
-{
-    const struct hte_shard *shard = post->entity->shard;
-    uint64_t opened_ms =
-        shard->opened_ms + post->entity->manager->clock.offset_ms;
-
-    return is_to_self(post) && !post->noted &&
-           (post->is->begun > 0 ||
-            (post->version == 0 && hte_shard_was_orphan(shard) &&
-             post->is->due_ms <= opened_ms));
-}
-
-/* Posts that may have crashed a node, and that were begun together, get
- * different random delays.  So the post that causes the crash does not make the
- * others suspects again. */
-static void begin(struct hte_post *post, uint64_t wall_ms)
-{
-    if (post->is->begun >= BEGUN_MAX && !post->noted && !post->is->releasing) {
-        set_aside(post);
-    } else if (!is_suspect(post)) {
-        send_post(post, wall_ms);
-    } else if (post->is->begun > 0 && !post->delayed) {
-        post->delayed = true;
-        try_at(post,
-               wall_ms + ht_random(post->entity->manager->node) % APART_MS);
-    } else {
-        hte_slot_take(post->entity->manager, &post->slot);
-        post->noted = true;
-        post->is->begun++;
-        change(post, post->is->due_ms);
-    }
-}
-
-/* The first post that waits for nothing but its time; NULL: none. */
-static struct hte_post *next_post(const struct hte_entity *e)
+struct hte_post *hte_post_next_due(const struct hte_entity *e)
 {
     for (struct hte_post *post = hte_post_first(e);
          post != NULL && rank_of(post) == 0; post = hte_post_next(post)) {
@@ -803,51 +645,4 @@ static struct hte_post *next_post(const struct hte_entity *e)
         }
     }
     return NULL;
-}
-
-static void send_due(struct hte_entity *e, uint64_t wall_ms)
-{
-    struct hte_post *post;
-
-    while (e->posts_out < OUT_MAX && (post = next_post(e)) != NULL) {
-        if (post->is->due_ms > wall_ms) {
-            hte_timer_set(e->manager, &e->timer, post->is->due_ms - wall_ms);
-            return;
-        }
-        hte_slot_leave(e->manager, &post->slot);
-        if (!hte_may_post(e->manager)) {
-            hte_queue_move(&e->for_post, &e->manager->want_post);
-            return;
-        }
-        begin(post, wall_ms);
-    }
-}
-
-void hte_posts_step(struct hte_entity *e)
-{
-    uint64_t wall_ms;
-
-    if (!e->posts_marked || e->damaged || e->shard->state != HTE_OPEN ||
-        e->job != NULL || e->type->pause.since != 0) {
-        return;
-    }
-    e->posts_marked = false;
-    if (e->replan || e->posts_stuck != e->stuck_known) {
-        hte_stuck_note(e, e->posts_stuck);
-    }
-    if (e->posts_ms != 0 && hte_now(e->manager) < e->posts_ms) {
-        hte_timer_set(e->manager, &e->timer, e->posts_ms - hte_now(e->manager));
-        return;
-    }
-    wall_ms = hte_wall(e->manager);
-    if (e->replan) {
-        replan_all(e, wall_ms);
-    }
-    send_due(e, wall_ms);
-    /* A forgotten entity is due when its last answers are old. */
-    if (e->due_ms != 0 && e->due_ms <= wall_ms &&
-        e->version == e->stored_version) {
-        hte_dedupe_forget(e, NULL);
-        e->version += hte_record_due(e) != e->due_ms;
-    }
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* flat.c - decodes the plain fields of a protobuf message in one pass.  flat.h
  * says why.  The bytes may come from another node, and are not trusted. */
-#include "addons/entity/state/flat.h"
+#include "addons/entity/base/flat.h"
 
 #include "base/data/bytes.h"
 #include "base/data/mem.h"

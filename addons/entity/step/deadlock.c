@@ -15,8 +15,9 @@
  * or may stop at an entity that runs several calls at once.  So the pause stays
  * below a second while the entity waits for a call that it has made. */
 #include "addons/entity/front/front.h"
-#include "addons/entity/host/host.h"
-#include "addons/entity/placement/placement.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/step/step.h"
+#include "addons/entity/work/request.h"
 #include "base/text/utf8.h"
 
 #define PROBE_MS              UINT64_C(100)

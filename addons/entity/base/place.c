@@ -2,7 +2,7 @@
 /* place.c - computes where an entity should run.  It parses the entity's name,
  * hashes it to a shard (a group of entities that are placed together), and
  * assigns shards to nodes, as place.h describes. */
-#include "addons/entity/state/place.h"
+#include "addons/entity/base/place.h"
 
 #include <string.h>
 

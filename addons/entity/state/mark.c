@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mark.c - marks entities for a step, and limits the posts that a node has in
+ * progress.  Each such post holds a *slot*. */
+#include "addons/entity/state/find.h"
+
+#define POSTING_MAX 64 /* under way on a node */
+#define SLOT_MS     250
+
+void hte_entity_mark(struct hte_entity *e)
+{
+    hte_queue_move(&e->marked, &e->manager->marked_entities);
+}
+
+void hte_posts_mark(struct hte_entity *e)
+{
+    e->posts_marked = true;
+    hte_entity_mark(e);
+}
+
+bool hte_may_post(const struct hte_manager *manager)
+{
+    return manager->slots.count < POSTING_MAX && manager->current &&
+           hte_is_sure(manager);
+}
+
+void hte_slot_take(struct hte_manager *manager, struct hte_slot *slot)
+{
+    slot->since_ms = hte_now(manager);
+    hte_queue_move(&slot->link, &manager->slots);
+}
+
+void hte_slot_leave(struct hte_manager *manager, struct hte_slot *slot)
+{
+    if (slot->link.queue != NULL) {
+        manager->marked_due |= manager->slots.count >= POSTING_MAX;
+        hte_queue_move(&slot->link, NULL);
+    }
+}
+
+/* A slot is released after SLOT_MS, so that posts that wait for a dead node or
+ * a slow entity do not stop the other posts. */
+void hte_slots_tick(struct hte_manager *manager)
+{
+    for (struct hte_queue_node *s = manager->slots.first, *next; s != NULL;
+         s = next) {
+        struct hte_slot *slot = HTI_CONTAINER(s, struct hte_slot, link);
+
+        next = s->next;
+        if (slot->since_ms + SLOT_MS <= hte_now(manager)) {
+            hte_slot_leave(manager, slot);
+        }
+    }
+}

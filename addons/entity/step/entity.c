@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* entity.c - takes the step of a marked entity.  The step begins the requests,
+ * posts, reads and writes that have become possible, and then decides whether
+ * the entity waits, falls asleep or leaves memory. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/host/host.h"
+#include "addons/entity/send/send.h"
+#include "addons/entity/step/step.h"
+#include "addons/entity/work/request.h"
+
+static void return_kept(struct hte_entity *e)
+{
+    struct hte_letter *letter;
+
+    while ((letter = STAILQ_FIRST(&e->kept)) != NULL &&
+           letter->number <= e->stored_version && hte_is_sure(e->manager)) {
+        STAILQ_REMOVE_HEAD(&e->kept, link);
+        STAILQ_NEXT(letter, link) = NULL;
+        hte_entity_send(e, letter);
+    }
+}
+
+/* Returns whether the entity's record is read, and is not in doubt. */
+static bool is_trusted(const struct hte_entity *e)
+{
+    return e->loaded && !e->doubted && !e->verifying;
+}
+
+/* Returns false if the entity needs its timer, and there is no memory for the
+ * timer. */
+static bool set_pause(struct hte_entity *e)
+{
+    bool retries = hte_record_has_work(e) && e->for_io.queue == NULL;
+    uint64_t at_ms =
+        hte_min(hte_deadlock_look(e), retries ? e->io_retry_ms : UINT64_MAX);
+
+    if (at_ms == UINT64_MAX) {
+        return true;
+    }
+    hte_timer_set(e->manager, &e->pause,
+                  at_ms - hte_min(at_ms, hte_now(e->manager)));
+    return e->pause.id.id != 0;
+}
+
+/* Returns whether the entity must be polled.  No event announces that the lease
+ * is valid again, or that there is memory for an actor. */
+static bool needs_ticks(const struct hte_entity *e)
+{
+    return !hte_is_sure(e->manager) || (e->loaded && e->job != NULL) ||
+           (e->loaded && e->waiting.count > 0 && ht_ref_is_none(e->actor));
+}
+
+static void set_activity(struct hte_entity *e)
+{
+    struct hte_type *type = e->type;
+
+    if (!is_trusted(e) || !hte_entity_is_settled(e) ||
+        e->waiting.count + e->posts_out > 0 || e->job != NULL) {
+        hte_queue_move(&e->activity, !set_pause(e) || needs_ticks(e)
+                                         ? &type->polled
+                                         : &type->busy);
+    } else if (e->actor_waits) {
+        hte_queue_move(&e->activity, &type->engaged);
+    } else if (e->activity.queue != &type->idle &&
+               e->activity.queue != &type->sleepy) {
+        e->idle_ms = hte_now(e->manager);
+        hte_queue_move(&e->activity, &type->idle);
+    }
+}
+
+static void fall_asleep(struct hte_entity *e)
+{
+    (ht_ref_is_none(e->actor) ? hte_entity_unload : hte_entity_stop)(e);
+}
+
+void hte_entity_step(struct hte_entity *e)
+{
+    hte_type_mark(e->type);
+    if (e->shard == NULL || !hte_requests_expand(e)) {
+        if (!e->in_io && ht_ref_is_none(e->actor)) {
+            hte_entity_free(e);
+        }
+        return;
+    }
+    if (is_trusted(e)) {
+        hte_slot_leave(e->manager, &e->slot);
+        hte_posts_step(e);
+        return_kept(e);
+        hte_requests_step(e);
+        hte_dedupe_shrink(e);
+    }
+    if (e->job != NULL && is_trusted(e)) {
+        hte_job_step(e);
+        if (e->shard == NULL) {
+            return;
+        }
+    }
+    if (e->isolated != NULL) {
+        hte_gate_step_entity(e);
+    }
+    hte_record_step(e);
+    set_activity(e);
+    if (e->activity.queue == &e->type->sleepy ||
+        (e->shard->state == HTE_CLOSING && hte_entity_is_settled(e))) {
+        fall_asleep(e);
+    }
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* send_posts.c - sends the posts of an entity that are due, to the entity
+ * itself or through the front.  work/post.c describes the life of a post. */
+#include <inttypes.h>
+
+#include "addons/entity/front/front.h"
+#include "addons/entity/host/host.h"
+#include "addons/entity/state/find.h"
+#include "addons/entity/step/step.h"
+#include "addons/entity/work/post.h"
+#include "addons/entity/work/request.h"
+
+#define OUT_MAX   8 /* of one entity */
+#define CALL_MS   10000
+#define BEGUN_MAX 3
+
+static void send_to_self(struct hte_post *post, Request *message)
+{
+    message->timeout_ms = HT_INFINITE;
+    post->request = hte_request_new(post->entity, message, (ht_ref){0});
+    if (post->request == NULL) {
+        hte_post_answered(post, HT_ENOMEM, hti_bytes_of(""), TRIAL(UNTRIED));
+        return;
+    }
+    post->request->post = post;
+    post->request->posting = true;
+    post->request->letter->call.post = post->is->id;
+}
+
+/* A try of a post with limits counts only if its answer arrives, so the sender
+ * waits for as long as the handler may take. */
+static uint64_t patience_ms(const Post *is)
+{
+    if (is->releasing || (is->tries == 0 && is->timeout_ms == 0)) {
+        return CALL_MS;
+    }
+    return (uint64_t)CALL_MS +
+           (is->timeout_ms != 0 ? is->timeout_ms : HTE_POST_MS);
+}
+
+static void send_to_other(struct hte_post *post, Request message)
+{
+    const struct hte_entity *e = post->entity;
+    char key[HTE_KEY_MAX];
+
+    (void)snprintf(key, sizeof(key), "%s/%s %" PRIu64 " %" PRIu64,
+                   e->type->name, e->id, post->is->id, post->is->round);
+    message.name = post->is->to;
+    message.key = key;
+    message.revision = e->manager->revision;
+    if (post->is->releasing) {
+        message.kind = KIND(RELEASE);
+        message.revision = e->shard->held;
+        message.args.len = 0;
+    } else if (post->is->tries != 0) {
+        message.keep =
+            post->is->otherwise[0] != '\0' && hte_post_runs_out(post, 1)
+                ? KEEP(ERROR)
+                : KEEP(SUCCESS);
+    }
+    post->pending = hte_pending_new(
+        e->manager, &message,
+        &(struct hte_caller){.post = post,
+                             .deadline_ms =
+                                 hte_now(e->manager) + patience_ms(post->is)});
+}
+
+static void send_post(struct hte_post *post, uint64_t wall_ms)
+{
+    Request message = HARDTACK__HUB__REQUEST__INIT;
+    struct hte_entity *e = post->entity;
+
+    message.kind = KIND(POST);
+    message.method = post->is->method;
+    message.args = post->is->args;
+    message.run_ms = post->is->timeout_ms;
+    if (!post->is->releasing) {
+        e->type->n.posts_late_us += (wall_ms - post->is->due_ms) * 1000;
+    }
+    if (hte_post_is_to_self(post)) {
+        send_to_self(post, &message);
+    } else {
+        send_to_other(post, message);
+    }
+    if (post->request != NULL || post->pending != NULL) {
+        e->posts_out++;
+        hte_slot_take(e->manager, post->request != NULL ? &post->request->slot
+                                                        : &post->slot);
+    }
+}
+
+/* Returns whether this post may have crashed the entity's previous owner. */
+static bool is_suspect(const struct hte_post *post)
+{
+    const struct hte_shard *shard = post->entity->shard;
+    uint64_t opened_ms =
+        shard->opened_ms + post->entity->manager->clock.offset_ms;
+
+    return hte_post_is_to_self(post) && !post->noted &&
+           (post->is->begun > 0 ||
+            (post->version == 0 && hte_shard_was_orphan(shard) &&
+             post->is->due_ms <= opened_ms));
+}
+
+/* Posts that may have crashed a node, and that were begun together, get
+ * different random delays.  So the post that causes the crash does not make the
+ * others suspects again. */
+static void begin(struct hte_post *post, uint64_t wall_ms)
+{
+    if (post->is->begun >= BEGUN_MAX && !post->noted && !post->is->releasing) {
+        hte_post_set_aside(post);
+    } else if (!is_suspect(post)) {
+        send_post(post, wall_ms);
+    } else if (post->is->begun > 0 && !post->delayed) {
+        post->delayed = true;
+        hte_post_try_at(post, wall_ms + ht_random(post->entity->manager->node) %
+                                            HTE_APART_MS);
+    } else {
+        hte_slot_take(post->entity->manager, &post->slot);
+        post->noted = true;
+        post->is->begun++;
+        hte_post_change(post, post->is->due_ms);
+    }
+}
+
+static void send_due(struct hte_entity *e, uint64_t wall_ms)
+{
+    struct hte_post *post;
+
+    while (e->posts_out < OUT_MAX && (post = hte_post_next_due(e)) != NULL) {
+        if (post->is->due_ms > wall_ms) {
+            hte_timer_set(e->manager, &e->timer, post->is->due_ms - wall_ms);
+            return;
+        }
+        hte_slot_leave(e->manager, &post->slot);
+        if (!hte_may_post(e->manager)) {
+            hte_queue_move(&e->for_post, &e->manager->want_post);
+            return;
+        }
+        begin(post, wall_ms);
+    }
+}
+
+void hte_posts_step(struct hte_entity *e)
+{
+    uint64_t wall_ms;
+
+    if (!e->posts_marked || e->damaged || e->shard->state != HTE_OPEN ||
+        e->job != NULL || e->type->pause.since != 0) {
+        return;
+    }
+    e->posts_marked = false;
+    if (e->replan || e->posts_stuck != e->stuck_known) {
+        hte_stuck_note(e, e->posts_stuck);
+    }
+    if (e->posts_ms != 0 && hte_now(e->manager) < e->posts_ms) {
+        hte_timer_set(e->manager, &e->timer, e->posts_ms - hte_now(e->manager));
+        return;
+    }
+    wall_ms = hte_wall(e->manager);
+    if (e->replan) {
+        hte_posts_replan(e, wall_ms);
+    }
+    send_due(e, wall_ms);
+    /* A forgotten entity is due when its last answers are old. */
+    if (e->due_ms != 0 && e->due_ms <= wall_ms &&
+        e->version == e->stored_version) {
+        hte_dedupe_forget(e, NULL);
+        e->version += hte_record_due(e) != e->due_ms;
+    }
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job.c - ends the imports and rewrites of entities, and answers a batch when
+ * its last entry has ended.  It also packs the record of an import, and
+ * compares it with the stored one.  data/job.c describes the life of a job. */
+#include "addons/entity/work/job.h"
+
+#include "addons/entity/state/find.h"
+#include "addons/entity/work/post.h"
+#include "proto/arena.h"
+
+typedef Hardtack__Entity__Outcome Outcome;
+
+void hte_job_end(struct hte_entity *e,
+                 Hardtack__Entity__Outcome__Is is,
+                 const char *why)
+{
+    struct hte_job *job = e->job;
+
+    e->job = NULL;
+    hte_posts_mark(e);
+    hte_write_note(job, is, why);
+}
+
+/* This is hte_record_due() for a record that is not loaded.  One with a stuck
+ * post is due at once, because its owner counts that post when it loads it. */
+static uint64_t due_of(const Stored *stored, uint64_t wall_ms)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    for (size_t i = 0; i < stored->n_posts; i++) {
+        const Post *post = stored->posts[i];
+
+        due_ms =
+            hte_min(due_ms, hte_post_is_stuck(post) ? wall_ms : post->due_ms);
+    }
+    if (due_ms != UINT64_MAX) {
+        return hte_min(due_ms > 0 ? due_ms : 1, INT64_MAX);
+    }
+    return stored->state.len == 0 && stored->n_answers > 0
+               ? wall_ms + HTE_ANSWER_MS
+               : 0;
+}
+
+void hte_job_set_record(struct hte_job *job, Stored *stored, uint64_t wall_ms)
+{
+    struct hti_bytes packed = {0};
+
+    stored->format = HTE_FORMAT;
+    if (hti_bytes_add(&packed,
+                      hardtack__hub__record__get_packed_size(stored)) != NULL) {
+        (void)hardtack__hub__record__pack(stored, packed.data);
+    }
+    job->due_ms = due_of(stored, wall_ms);
+    job->is_whole = true;
+    hti_bytes_fini(&job->data);
+    job->data = packed;
+}
+
+static bool has_bytes(const struct hte_job *job, ht_bytes bytes)
+{
+    return hti_bytes_equal((ht_bytes){job->data.data, job->data.len}, bytes);
+}
+
+void hte_job_loaded(struct hte_job *job, const Stored *stored)
+{
+    struct hte_job found = {0};
+    Stored copy;
+
+    job->compared = true;
+    if (job->is_whole && stored != NULL) {
+        copy = *stored;
+        hte_job_set_record(&found, &copy, 0);
+        job->equal =
+            !found.data.failed &&
+            has_bytes(job, (ht_bytes){found.data.data, found.data.len});
+        hti_bytes_fini(&found.data);
+    }
+}
+
+void hte_batch_free(struct hte_batch *batch)
+{
+    hte_queue_move(&batch->link, NULL);
+    hti_arena_free(batch->arena);
+    free(batch);
+}
+
+void hte_batch_release(struct hte_batch *batch)
+{
+    if (--batch->waiting == 0) {
+        hte_data_answer(batch->type->manager, batch->call, &batch->reply.base);
+        hte_batch_free(batch);
+    }
+}
+
+void hte_batch_set_outcome(struct hte_batch *batch,
+                           size_t place,
+                           Hardtack__Entity__Outcome__Is is,
+                           const char *why)
+{
+    Outcome *outcome = batch->reply.outcomes[place];
+    char *copy = why != NULL ? hti_arena_text(batch->arena, why) : NULL;
+
+    outcome->is = is;
+    outcome->why = copy != NULL ? copy : outcome->why;
+}
+
+void hte_write_note(struct hte_job *job,
+                    Hardtack__Entity__Outcome__Is is,
+                    const char *why)
+{
+    struct hte_batch *batch = job->batch;
+
+    hte_batch_set_outcome(batch, job->place, is, why);
+    hti_bytes_fini(&job->data);
+    free(job);
+    hte_batch_release(batch);
+}
