@@ -177,6 +177,10 @@ void processes_crash_in(ht_actor *self);
 /* Passes a record to the manager, as if the node's process had sent it. */
 void processes_send(unsigned i, ht_bytes record);
 
+/* audit.c */
+/* From now on, a wrong sum of this manager ends the test. */
+void audit_start(struct hte_manager *manager);
+
 /* diary.c */
 extern const ht_behavior diary_behavior;
 
