@@ -287,6 +287,8 @@ TEST(test_unread_streams_of_peers_stop_only_peers)
     CHECK_ERR(stream_next(stream_open(worker_on(B)), 0), HT_EOVERLOAD);
     CHECK(nodes[B]->node->unread_bytes[HTI_FOR_PROGRAM] == 0);
     ht_stream_close(nodes[A]->node, stream);
+    nodes[A]->node->unread_bytes[HTI_FOR_PEER] -= 2 * HTI_UNREAD_BYTES_MAX;
+    nodes[B]->node->unread_bytes[HTI_FOR_PEER] -= HTI_UNREAD_BYTES_MAX - 1;
 }
 
 /* ---- gathering ---------------------------------------------------------- */

@@ -23,6 +23,29 @@ static unsigned call_b(unsigned node, struct probe *caller, unsigned count)
     return workers[C].calls - before;
 }
 
+/* A holder's own sums vanish with its last proxy, so the teardown cannot see
+ * them. */
+TEST(test_a_holder_gets_its_whole_share_back)
+{
+    ht_node *node = nodes[B]->node;
+    struct hti_quota *quota;
+    size_t share;
+
+    CHECK_OK(hti_quota_charge(node, (struct hti_holder){HTI_FOR_PEER, 1}, 1,
+                              true, &quota));
+    share = hti_quota_reserve(node, quota, 0, SIZE_MAX);
+    CHECK(share > 0);
+    hti_quota_release(node, quota, share);
+    assert_int_equal(hti_quota_reserve(node, quota, 0, SIZE_MAX), share);
+    hti_quota_release(node, quota, share);
+
+    hti_quota_keep(node, quota, HTI_UNREAD_BYTES_MAX);
+    CHECK(!hti_quota_may_keep(node, quota));
+    hti_quota_drop(node, quota, HTI_UNREAD_BYTES_MAX);
+    CHECK(hti_quota_may_keep(node, quota));
+    hti_quota_refund(node, quota, 1);
+}
+
 TEST(test_a_peer_leaves_proxies_for_other_peers)
 {
     const size_t used = HTI_PROXY_BYTES_MAX / 4 * 3 - ROOM / 4;
@@ -90,6 +113,7 @@ TEST(test_streams_that_begin_together_have_a_limit)
         whole += read == 30;
     }
     CHECK(whole < 20 && workers[C].calls == 20 && *unread == used);
+    *unread -= used;
 }
 
 /* The worker of b asks all for a peer.  Returns how many answers were kept. */
@@ -131,6 +155,7 @@ TEST(test_gathered_answers_have_a_limit)
                              "this"));
     pipe_settle(world);
     CHECK_ERR(workers[B].asked.err, HT_EBUSY);
+    *unread -= HTI_UNREAD_BYTES_MAX;
 }
 
 static void detach(ht_actor *self, ht_call call)

@@ -2,6 +2,7 @@
 #include "tests/calls/world.h"
 
 #include "actor/call/call.h"
+#include "tests/lib/quotas.h"
 
 struct pipe_world *world;
 struct pipe_node *nodes[NODES];
@@ -159,9 +160,7 @@ int world_teardown(void **state)
     for (unsigned i = 0; i < NODES; i++) {
         CHECK(hti_flights_pending(nodes[i]->node) == 0);
         CHECK(hti_rt_is_idle(nodes[i]->node));
-        CHECK(nodes[i]->node->proxy_bytes == 0);
-        CHECK(nodes[i]->node->quotas[HTI_FOR_PEER] == NULL &&
-              nodes[i]->node->quotas[HTI_FOR_CLIENT] == NULL);
+        CHECK(quotas_are_at_rest(nodes[i]->node));
         CHECK(workers[i].watched == 0);
     }
     pipe_free(world);

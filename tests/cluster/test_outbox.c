@@ -74,6 +74,21 @@ static struct hti_outbox *make_outbox(size_t max, _Atomic unsigned *wakes)
     return o;
 }
 
+/* Writes what is left, and frees the outbox, whose credit must then be back. */
+static void finish(struct hti_outbox *o)
+{
+    struct hti_outbox_stats stats;
+    struct hti_slice slice;
+
+    while (hti_outbox_pop(o, &slice)) {
+        done(o, &slice);
+    }
+    hti_outbox_stats(o, &stats);
+    assert_int_equal(stats.queued_bytes, 0);
+    CHECK(hti_outbox_may_pass(o));
+    hti_outbox_unref(o);
+}
+
 TEST(test_frames_come_out_in_order)
 {
     _Atomic unsigned wakes;
@@ -87,7 +102,7 @@ TEST(test_frames_come_out_in_order)
         assert_int_equal(pop_number(o), i);
     }
     CHECK(!hti_outbox_pop(o, &slice));
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_wakes_on_the_edge_only)
@@ -104,7 +119,7 @@ TEST(test_wakes_on_the_edge_only)
     CHECK(hti_outbox_sleep(o));
     CHECK_OK(push(o, 0, 3, 10));
     assert_int_equal(wakes, 2);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_entering_pins)
@@ -132,7 +147,7 @@ TEST(test_entering_pins)
     hti_frame_free(frame);
     hti_outbox_leave(o);
     assert_int_equal(wakes, 2);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_refuses_without_credit)
@@ -158,7 +173,7 @@ TEST(test_refuses_without_credit)
     CHECK(stats.refused == 2 && stats.frames == 1);
     CHECK(stats.queued_bytes == 100 + 500 + 2 * HTI_FRAME_HEAD);
     CHECK(stats.bytes == 5000 + HTI_FRAME_HEAD);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 /* A peer that does not read cannot make us keep control frames for ever. */
@@ -174,7 +189,7 @@ TEST(test_calls_have_more_room_than_casts)
     frame = make(1, 1, 92);
     CHECK_ERR(hti_outbox_push(o, &frame, HTI_ROOM_CALL), HT_EBUSY);
     hti_frame_free(frame);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_urgent_is_bounded_too)
@@ -193,7 +208,7 @@ TEST(test_urgent_is_bounded_too)
     hti_frame_free(frame);
     assert_int_equal(err, HT_EBUSY);
     assert_int_equal(taken, 80);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_nothing_enters_after_close)
@@ -206,7 +221,7 @@ TEST(test_nothing_enters_after_close)
     hti_outbox_close(o);
     CHECK_ERR(push(o, 0, 2, 10), HT_ENOCONN);
     assert_int_equal(pop_number(o), 1); /* last words can be written */
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 /* ---- pieces ------------------------------------------------------------- */
@@ -271,7 +286,7 @@ TEST(test_a_large_frame_goes_in_pieces)
     assert_int_equal(at, len);
     CHECK(joined[0] == 77 && joined[len - 1] == 77);
     free(joined);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_small_frames_pass_a_large_one_of_another_pair)
@@ -300,7 +315,7 @@ TEST(test_small_frames_pass_a_large_one_of_another_pair)
     CHECK(small < last_piece); /* they were not held up */
     CHECK(after > last_piece); /* its own pair's waited */
     assert_int_equal(n, 4 + 3);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_pairs_with_large_frames_take_turns)
@@ -318,7 +333,7 @@ TEST(test_pairs_with_large_frames_take_turns)
     for (size_t i = 1; i < n; i++) {
         CHECK(seen[i].number != seen[i - 1].number);
     }
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_unacknowledged_pieces_leave_room_for_control)
@@ -327,14 +342,17 @@ TEST(test_unacknowledged_pieces_leave_room_for_control)
     struct hti_outbox *o = make_outbox(4096, &wakes);
     struct hti_frame *frame = hti_frame_ready();
     struct hti_slice slice;
+    size_t written = 0;
 
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 1, 1, 8 * HTI_FRAGMENT_BYTES));
     for (unsigned i = 0; i < 7; i++) {
         CHECK(hti_outbox_pop(o, &slice));
+        written += slice.head_len + slice.len;
     }
     CHECK_OK(hti_outbox_push(o, &frame, HTI_ROOM_URGENT));
-    hti_outbox_unref(o);
+    hti_outbox_forget(o, written);
+    finish(o);
 }
 
 /* Many small ones must not starve a large one. */
@@ -358,7 +376,7 @@ TEST(test_a_large_frame_gets_its_share)
         done(o, &slice);
     } while (number == 2);
     CHECK(before <= HTI_FRAGMENT_BYTES + 2000);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 TEST(test_whole_when_the_peer_takes_no_pieces)
@@ -370,7 +388,44 @@ TEST(test_whole_when_the_peer_takes_no_pieces)
     CHECK_OK(push(o, 1, 1, 3 * HTI_FRAGMENT_BYTES));
     assert_int_equal(drain(o, seen, 4), 1);
     CHECK(!seen[0].piece);
-    hti_outbox_unref(o);
+    finish(o);
+}
+
+static bool divert_casts(void *arg, struct hti_frame *frame)
+{
+    (void)arg;
+    if (frame->tag != 0 || frame->targets != 0) {
+        return false;
+    }
+    hti_frame_free(frame);
+    return true;
+}
+
+static bool admit_no_call(void *arg, struct hti_frame *call)
+{
+    (void)arg, (void)call;
+    return false;
+}
+
+/* A cast is diverted, a call is dropped, and a cast to many is written. */
+TEST(test_each_way_out_gives_the_credit_back)
+{
+    _Atomic unsigned wakes;
+    struct hti_outbox *o = make_outbox(4096, &wakes);
+
+    hti_outbox_divert(o, divert_casts);
+    hti_outbox_check_calls(o, admit_no_call);
+    for (uint32_t i = 0; i < 1000; i++) {
+        struct hti_frame *call = make(1, i, 500), *to_many = make(1, i, 500);
+
+        call->tag = 1;
+        to_many->targets = 3;
+        CHECK_OK(push(o, 1, i, 500));
+        CHECK_OK(hti_outbox_push(o, &call, HTI_ROOM_CALL));
+        CHECK_OK(hti_outbox_push(o, &to_many, HTI_ROOM_CAST));
+        assert_int_equal(pop_number(o), i);
+    }
+    finish(o);
 }
 
 TEST(test_what_is_left_is_freed)
@@ -450,7 +505,7 @@ TEST(test_names_that_wait_share_a_frame)
     assert_int_equal(queued(o), 0);
     hti_outbox_close(o);
     CHECK_ERR(hti_outbox_push_name(o, 1, "abc"), HT_ENOCONN);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 /* ---- threads ------------------------------------------------------------ */
@@ -481,7 +536,7 @@ TEST(test_names_arrive_while_others_are_added)
     }
     pthread_join(thread, NULL);
     assert_int_equal(queued(o), 0);
-    hti_outbox_unref(o);
+    finish(o);
 }
 
 enum { PRODUCERS = 3, EACH = 4000 };
@@ -609,7 +664,7 @@ TEST(test_producers_and_a_sleeping_loop)
     hti_outbox_stats(run.outbox, &stats);
     assert_int_equal(stats.queued_bytes, 0);
     assert_int_equal(stats.frames, PRODUCERS * EACH);
-    hti_outbox_unref(run.outbox);
+    finish(run.outbox);
     pthread_mutex_destroy(&run.lock);
     pthread_cond_destroy(&run.cond);
 }
@@ -645,7 +700,7 @@ TEST(test_close_waits_for_those_inside)
         }
         hti_outbox_stats(run.outbox, &after);
         assert_int_equal(after.frames, p[0].sent + p[1].sent + p[2].sent);
-        hti_outbox_unref(run.outbox);
+        finish(run.outbox);
     }
 }
 

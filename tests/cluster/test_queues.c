@@ -38,6 +38,19 @@ static bool pop(struct hti_queues *q, struct popped *ret)
     return true;
 }
 
+/* Pops what is left, and frees the queues, whose sums must then be at rest. */
+static void finish(struct hti_queues *q)
+{
+    struct popped p;
+
+    while (pop(q, &p)) {
+    }
+    assert_int_equal(q->unfinished, 0);
+    assert_int_equal(q->pieces, 0);
+    assert_null(q->senders);
+    hti_queues_fini(q);
+}
+
 /* How many bytes leave before the frame of that pair does. */
 static size_t bytes_before(struct hti_queues *q, uint64_t pair)
 {
@@ -66,7 +79,7 @@ TEST(test_a_new_pair_goes_first)
     assert_true(bytes_before(&q, PAIR(9)) <= HTI_TURN_BYTES + 1100);
     push(&q, HTI_PAIR_CONTROL, 1, 10);
     assert_int_equal(bytes_before(&q, HTI_PAIR_CONTROL), 0);
-    hti_queues_fini(&q);
+    finish(&q);
 }
 
 /* Each pair has a queue of its own, so no pair's second large frame is before
@@ -87,7 +100,7 @@ TEST(test_any_number_of_pairs_take_turns)
     }
     push(&q, PAIR(PAIRS), 0, 10);
     assert_int_equal(bytes_before(&q, PAIR(PAIRS)), 0);
-    hti_queues_fini(&q);
+    finish(&q);
 }
 
 TEST(test_a_flood_of_new_pairs_starves_nobody)
@@ -106,7 +119,7 @@ TEST(test_a_flood_of_new_pairs_starves_nobody)
         old += p.pair == PAIR(0);
     }
     assert_int_equal(old, 10);
-    hti_queues_fini(&q);
+    finish(&q);
 }
 
 /* Somebody who always sends one message more, as soon as the last one is gone,
@@ -132,7 +145,7 @@ TEST(test_a_pair_is_new_only_once)
         }
     }
     assert_true(bulk > 200 * 1000 && calls > 200 * 1000);
-    hti_queues_fini(&q);
+    finish(&q);
 }
 
 /* Whatever comes, of however many pairs: each pair's frames leave in order, all
@@ -171,7 +184,7 @@ TEST(test_order_and_limits)
     }
     assert_memory_equal(sent, got, sizeof(sent));
     assert_null(q.senders);
-    hti_queues_fini(&q);
+    finish(&q);
 }
 
 /* Without memory for their queues, the pairs share one until it is empty. */

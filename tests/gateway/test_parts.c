@@ -38,6 +38,14 @@ static void written(struct gw_queue *q, unsigned count, bool keep)
     }
 }
 
+/* Drops what is left, and frees the queue, whose sums must then be at rest. */
+static void finish_queue(struct gw_queue *q)
+{
+    gw_queue_fini(q);
+    assert_int_equal(q->waiting_bytes, 0);
+    assert_int_equal(q->kept_bytes, 0);
+}
+
 TEST(test_queue_without_keeping_holds_nothing)
 {
     struct gw_queue q;
@@ -52,7 +60,7 @@ TEST(test_queue_without_keeping_holds_nothing)
         assert_null(q.ring);
         assert_null(gw_queue_peek(&q));
     }
-    gw_queue_fini(&q);
+    finish_queue(&q);
 }
 
 TEST(test_queue_acknowledge_and_rewind)
@@ -75,7 +83,7 @@ TEST(test_queue_acknowledge_and_rewind)
     written(&q, 5, true);
     CHECK_OK(gw_queue_rewind(&q, 10));
     assert_null(gw_queue_peek(&q));
-    gw_queue_fini(&q);
+    finish_queue(&q);
 }
 
 TEST(test_queue_trim_drops_the_oldest)
@@ -98,7 +106,7 @@ TEST(test_queue_trim_drops_the_oldest)
     CHECK_OK(gw_queue_rewind(&q, 7));
     gw_queue_trim(&q, q.end, 0, 100);
     assert_null(q.ring);
-    gw_queue_fini(&q);
+    finish_queue(&q);
 }
 
 TEST(test_queue_restart_counts_from_one)
@@ -113,7 +121,7 @@ TEST(test_queue_restart_counts_from_one)
     assert_int_equal(q.waiting_bytes, 3 * COST);
     written(&q, 3, true);
     CHECK_OK(gw_queue_ack(&q, 3));
-    gw_queue_fini(&q);
+    finish_queue(&q);
 }
 
 /* Against a plain model: which numbers are there, which are to be written. */
@@ -160,7 +168,7 @@ TEST(test_queue_against_a_model)
         assert_int_equal(q.kept_bytes, COST * (next - first));
         assert_int_equal(q.waiting_bytes, COST * (end - next));
     }
-    gw_queue_fini(&q);
+    finish_queue(&q);
 }
 
 TEST(test_queue_out_of_memory)

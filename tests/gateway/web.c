@@ -4,6 +4,9 @@
 #include <hardtack/token.h>
 #include <jansson.h>
 
+#include "addons/gateway/net/loop.h"
+#include "addons/gateway/net/state.h"
+
 /* ---- a gateway ---------------------------------------------------------- */
 
 void gate_start(struct gate *gate, const ht_gateway_config *config)
@@ -39,8 +42,35 @@ void gate_start(struct gate *gate, const ht_gateway_config *config)
     gate->port = ht_gateway_port(gate->gateway);
 }
 
+static int64_t sum_of(const ht_gateway *gateway, unsigned gauge)
+{
+    int64_t sum = 0;
+
+    for (unsigned i = 0; i < gateway->loops_count; i++) {
+        sum += gateway->loops[i].gauges[gauge];
+    }
+    return sum;
+}
+
+/* Ends all clients, and demands that the sums return to 0.  A sum that only
+ * grows shows in no answer until it reaches its limit. */
+static void check_at_rest(ht_gateway *gateway)
+{
+    gateway->stopping = true;
+    for (unsigned i = 0; i < gateway->loops_count; i++) {
+        gw_loop_stop(&gateway->loops[i]);
+    }
+    for (unsigned gauge = 0; gauge < GW_GAUGES; gauge++) {
+        WAIT_FOR(sum_of(gateway, gauge) == 0);
+    }
+    WAIT_FOR(gateway->away_bytes == 0);
+}
+
 void gate_stop(struct gate *gate)
 {
+    if (gate->gateway != NULL) {
+        check_at_rest(gate->gateway);
+    }
     ht_gateway_free(gate->gateway);
     ht_node_free(gate->node);
     log_fini(&gate->log);

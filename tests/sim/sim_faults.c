@@ -4,6 +4,7 @@
 #include "actor/call/call.h"
 #include "sim/cluster.h"
 #include "tests/lib/check.h"
+#include "tests/lib/quotas.h"
 
 static void (*counted_test)(ht_sim *sim, void *arg);
 static struct sim_faults counted;
@@ -45,11 +46,6 @@ void sim_check_no_calls(ht_sim *sim)
 
         HT_SIM_CHECK(sim, hti_flights_pending(node) == 0);
         HT_SIM_CHECK(sim, hti_rt_is_idle(node));
-        HT_SIM_CHECK(sim, node->proxy_bytes == 0);
-        HT_SIM_CHECK(sim, node->unread_bytes[HTI_FOR_PROGRAM] == 0 &&
-                              node->unread_bytes[HTI_FOR_PEER] == 0 &&
-                              node->unread_bytes[HTI_FOR_CLIENT] == 0);
-        HT_SIM_CHECK(sim, node->quotas[HTI_FOR_PEER] == NULL &&
-                              node->quotas[HTI_FOR_CLIENT] == NULL);
+        HT_SIM_CHECK(sim, quotas_are_at_rest(node));
     }
 }

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* quotas.h - checks the sums that limit a node's proxies and streams. */
+#ifndef TESTS_LIB_QUOTAS_H
+#define TESTS_LIB_QUOTAS_H
+
+#include "actor/state/state.h"
+
+/* This must hold when all calls have ended.  A sum that only grows shows in no
+ * answer until it reaches its limit, long after a test has ended. */
+static inline bool quotas_are_at_rest(const ht_node *node)
+{
+    for (unsigned i = 0; i < HTI_CALLER_CLASSES; i++) {
+        if (node->unread_bytes[i] != 0 || node->reserved_bytes[i] != 0 ||
+            node->quotas[i] != NULL) {
+            return false;
+        }
+    }
+    return node->proxy_bytes == 0;
+}
+
+#endif /* TESTS_LIB_QUOTAS_H */
