@@ -6,14 +6,15 @@
  * Each node gives its peer a secret ticket.  To continue the link on a later
  * connection, the peer sends a proof that it has the ticket:
  *
- *   ticket = BLAKE2b-256(key = secret, data = instance)
+ *   ticket = BLAKE2b-256(key = secret, data = instance || peer)
  *   proof  = BLAKE2b-256(key = ticket,
- *                        data = role || T || generation || received)
+ *                        data = side || T || generation || received)
  *
  *   ||          concatenation
  *   secret      a random key, new for each run of the ticket's issuer
  *   instance    the id of the current run of the node that gets the ticket
- *   role        1 byte: 0 if the proving node dialled, 1 if it was dialled
+ *   peer        that node's name, a NUL, and the role of its cookie
+ *   side        1 byte: 0 if the proving node dialled, 1 if it was dialled
  *   T           the hash of this connection's handshake (transcript.c)
  *   generation  the serial number of the link between the two nodes
  *   received    how many bytes the proving node has received on the link
@@ -35,9 +36,14 @@ bool hti_session_resumes(const struct hti_session *s)
 static void make_ticket(const struct hti_session *s,
                         uint8_t ret_ticket[HTI_TICKET_BYTES])
 {
-    crypto_generichash(ret_ticket, HTI_TICKET_BYTES, s->peer.instance,
-                       HTI_INSTANCE_BYTES, s->self->ticket_key,
-                       HTI_TICKET_BYTES);
+    const struct hti_hello *peer = &s->peer;
+    uint8_t text[HTI_INSTANCE_BYTES + sizeof(peer->name) + sizeof(peer->role)];
+    uint8_t *end = mempcpy(text, peer->instance, HTI_INSTANCE_BYTES);
+
+    end = mempcpy(end, peer->name, strlen(peer->name) + 1);
+    end = mempcpy(end, peer->role, strlen(peer->role));
+    crypto_generichash(ret_ticket, HTI_TICKET_BYTES, text, (size_t)(end - text),
+                       s->self->ticket_key, HTI_TICKET_BYTES);
 }
 
 static void prove(const struct hti_session *s,

@@ -63,6 +63,21 @@ TEST(test_tickets_prove_the_link)
     fini_pair(&a, &b);
 }
 
+TEST(test_another_name_with_the_same_instance_gets_another_ticket)
+{
+    struct hti_resume of_a, of_b;
+    struct side a, b;
+
+    first_meeting(&of_a, &of_b);
+    init_side(&a, true, 1);
+    init_side(&b, false, 1);
+    a.self.name = "other@test";
+    meet(&a, &b, 0);
+    CHECK(a.opens == 1 && a.opened.resume.has_ticket);
+    CHECK(memcmp(a.opened.resume.ticket, of_a.ticket, HTI_TICKET_BYTES) != 0);
+    fini_pair(&a, &b);
+}
+
 /* Another node with the cookie takes the name and the instance. */
 TEST(test_cookie_alone_proves_nothing)
 {
