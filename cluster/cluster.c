@@ -65,7 +65,7 @@ static void identity_init(struct hti_cluster *c)
     hti_rt_random(c->node, c->identity.ticket_key, HTI_TICKET_BYTES);
     c->identity.frame_max = c->config.frame_max;
     c->identity.message_max = c->config.message_max;
-    c->identity.peers_max = HTI_PEERS_MAX;
+    c->identity.peers_max = HTI_PEERS_USUAL;
 }
 
 ht_err hti_cluster_new(ht_node *node,
@@ -159,6 +159,7 @@ void hti_cluster_free(struct hti_cluster *c)
     hti_slots_fini(&c->slots);
     hti_keyring_unref(c->keys);
     free(c->role_times);
+    free(c->role_names);
     pthread_mutex_destroy(&c->lock);
     pthread_mutex_destroy(&c->mirror_lock);
     free(c);

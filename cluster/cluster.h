@@ -168,6 +168,11 @@ void hti_cluster_set_keys(struct hti_cluster *cluster,
 HT_MUSTUSE ht_err hti_cluster_set_role_times(struct hti_cluster *cluster,
                                              const ht_role_times *times,
                                              size_t count);
+/* Replaces the names that the nodes of each role may take, and closes the links
+ * that have others.  The array is copied.  Fails only with HT_ENOMEM. */
+HT_MUSTUSE ht_err hti_cluster_set_role_names(struct hti_cluster *cluster,
+                                             const ht_role_name *names,
+                                             size_t count);
 /* Asks peers not to send their names and groups.  It suits a client that only
  * calls actors by node and name.  Call it before the first connection. */
 void hti_cluster_skip_directory(struct hti_cluster *cluster);
@@ -269,6 +274,11 @@ void hti_cluster_each_lost(struct hti_cluster *cluster,
  * node that has dialled this node and listens on no port, such as a script.
  * Nobody expects a visitor back after it has ended in order. */
 bool hti_cluster_is_visitor(struct hti_cluster *cluster, const char *name);
+/* Returns whether access rules restrict the connected node of that name, and
+ * writes its role, which is "" if it has none. */
+bool hti_cluster_is_restricted(struct hti_cluster *cluster,
+                               const char *name,
+                               char ret_role[HTI_ROLE_BYTES_MAX + 1]);
 /* Returns whether another running node has this node's name, and this node is
  * refused for that reason. */
 bool hti_cluster_has_namesake(struct hti_cluster *cluster);

@@ -354,6 +354,11 @@ static ht_err build(struct hti_server *server, const ht_config *config)
                                          config->more->role_times,
                                          config->more->role_times_count);
     }
+    if (err == HT_OK && config->more != NULL) {
+        err = hti_cluster_set_role_names(server->cluster,
+                                         config->more->role_names,
+                                         config->more->role_names_count);
+    }
     if (err == HT_OK) {
         err = hti_server_show_metrics(server->node);
     }

@@ -111,6 +111,7 @@ static bool any_target(struct hti_directory *dir,
     ht_ref ref = {hti_rt_local_handle(dir->node), pid};
     const struct hti_dir_actor *actor = hti_dir_actor_find(dir, ref);
     struct hti_object target = {.text = "ref",
+                                .unnamed = true,
                                 .system = hti_rt_is_system(dir->node, pid)};
 
     if (actor == NULL) {
@@ -224,7 +225,8 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
         }
         hti_slots_set_senders(
             node,
-            hti_policy_senders(policy, &(struct hti_object){.text = "ref"}));
+            hti_policy_senders(
+                policy, &(struct hti_object){.text = "ref", .unnamed = true}));
         for (uint32_t i = 1; hti_slot_at(node, i) != NULL; i++) {
             set_senders(dir, atomic_load(&hti_slot_at(node, i)->pid));
         }
@@ -479,6 +481,18 @@ bool hti_rt_may(ht_node *node,
     return yes;
 }
 
+bool hti_rt_has_rules_for(ht_node *node, const char *name)
+{
+    struct hti_directory *dir = node->directory;
+    bool has;
+
+    pthread_mutex_lock(&dir->lock);
+    has = hti_policy_names(
+        dir->policy, &(struct hti_principal){HTI_CERTIFIED, .name = name});
+    pthread_mutex_unlock(&dir->lock);
+    return has;
+}
+
 void hti_rt_set_rights(ht_node *node,
                        struct hti_rights *rights,
                        const struct hti_principal *who)
@@ -492,7 +506,8 @@ void hti_rt_set_rights(ht_node *node,
     rights->wildcards = hti_policy_wildcards(dir->policy, who);
     rights->policy = dir->policies;
     matched = who_of(dir, rights);
-    rights->denies_user = hti_policy_denies_user(dir->policy, &matched);
+    rights->restriction = hti_policy_restriction(dir->policy, &matched);
+    rights->may_replicate = hti_may_replicate(dir->policy, &matched);
     atomic_store(&rights->word, hti_policy_peer(dir->policy, &matched));
     pthread_mutex_unlock(&dir->lock);
 }

@@ -65,7 +65,7 @@ static inline bool may_send(ht_node *node,
     ht_bytes method =
         view->variant.data != NULL ? view->variant : (ht_bytes){"", 0};
 
-    if (HTI_SELDOM(rights->denies_user) &&
+    if (HTI_SELDOM((rights->restriction & HT_RESTRICT_USER) != 0) &&
         hti_user_of(view->metadata) != NULL) {
         return false;
     }

@@ -3,7 +3,7 @@
  * peer node or a web client, may perform an action.  It applies the default
  * rights, or the configured access rules, which policy_rules.c has compiled
  * into a policy. */
-#include <hardtack/actor.h>
+#include <hardtack/layer.h>
 
 #include "base/access/policy_internal.h"
 #include "base/data/bytes.h"
@@ -47,6 +47,9 @@ static bool matches(const struct pattern *pattern,
     }
     if (pattern->rest == NOTHING) {
         return *rest == '\0';
+    }
+    if (target->unnamed && pattern->len > 0) {
+        return false; /* r* is meant for names */
     }
     return (pattern->rest == ANY_REST || equal(rest, user)) &&
            !is_system_text(target->text) &&
@@ -178,9 +181,8 @@ bool hti_target_set_change(struct hti_target_set *set,
 
 /* ---- the subjects of a principal ---------------------------------------- */
 
-/* Matches a pattern in which * stands for any text.  Once a * was reached, try
- * every place where the rest may begin. */
-static bool matches_name(const char *pattern, const char *name)
+/* Once a * was reached, this tries every place where the rest may begin. */
+bool hti_name_matches(const char *pattern, const char *name)
 {
     const char *rest = NULL, *from = NULL;
 
@@ -226,7 +228,8 @@ static bool any_wildcard(const struct hti_policy *policy,
     for (uint32_t i = first_wildcard(policy);
          i < policy->subjects_count && policy->subjects[i].kind == WILDCARD;
          i++) {
-        if (matches_name(policy->subjects[i].name, who->name) && fn(arg, i)) {
+        if (hti_name_matches(policy->subjects[i].name, who->name) &&
+            fn(arg, i)) {
             return true;
         }
     }
@@ -454,20 +457,96 @@ bool hti_may(const struct hti_policy *policy,
             !hti_policy_names(policy, who));
 }
 
-static bool has_no_user(void *arg, uint32_t subject)
+/* ---- the store and the entities ----------------------------------------- */
+
+static bool has_verb(void *arg, uint32_t subject)
 {
     const struct question *q = arg;
 
-    return next_grant(q->policy, &(struct grant){subject, 0, NO_USER, NULL}) !=
+    return next_grant(q->policy, &(struct grant){subject, 0, q->verb, NULL}) !=
            NULL;
 }
 
-bool hti_policy_denies_user(const struct hti_policy *policy,
-                            const struct hti_principal *who)
+/* denial is NO_USER or NO_ENTITIES. */
+static bool denies(const struct hti_policy *policy,
+                   const struct hti_principal *who,
+                   unsigned denial)
 {
-    return any_subject(policy, who, has_no_user,
-                       &(struct question){.policy = policy});
+    return any_subject(policy, who, has_verb,
+                       &(struct question){.policy = policy, .verb = denial});
 }
+
+/* No rule names this method, so only a rule for all methods allows it. */
+#define ALL_METHODS ""
+
+bool hti_may_send_all(const struct hti_policy *policy,
+                      const struct hti_principal *who,
+                      const char *name)
+{
+    return hti_may(policy, who, HTI_SEND, &(struct hti_object){.text = name},
+                   ALL_METHODS);
+}
+
+/* No * matches a system actor, so the rules spell out the name of each Raft
+ * group that they open.  If member is not NULL, only that name counts. */
+static bool may_send_to_raft(const struct hti_policy *policy,
+                             const struct hti_principal *who,
+                             const char *member,
+                             const char *method)
+{
+    const struct pattern key = {.stem = HTI_RAFT_PREFIX,
+                                .len = strlen(HTI_RAFT_PREFIX)};
+
+    if (policy == NULL) {
+        return false;
+    }
+    for (size_t i = count_before(&key, policy->patterns, policy->patterns_count,
+                                 sizeof(key), compare_patterns);
+         i < policy->patterns_count && is_prefix(&key, &policy->patterns[i]);
+         i++) {
+        const struct hti_object target = {.text = policy->patterns[i].stem};
+
+        if ((member == NULL || equal(member, target.text)) &&
+            hti_may(policy, who, HTI_SEND, &target, method)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hti_may_host(const struct hti_policy *policy,
+                  const struct hti_principal *who,
+                  const char *member)
+{
+    return hti_may_send_all(policy, who, HT_ENTITIES) ||
+           (who->kind != HTI_CLIENT && !denies(policy, who, NO_ENTITIES) &&
+            may_send_to_raft(policy, who, member, "HtKvWrite"));
+}
+
+bool hti_may_replicate(const struct hti_policy *policy,
+                       const struct hti_principal *who)
+{
+    return may_send_to_raft(policy, who, NULL, ALL_METHODS);
+}
+
+uint8_t hti_policy_restriction(const struct hti_policy *policy,
+                               const struct hti_principal *who)
+{
+    const struct hti_object admin = {.text = HTI_SYSTEM_PREFIX "admin"};
+    unsigned bits = 0;
+
+    if (!hti_may(policy, who, who->kind == HTI_CLIENT ? HTI_SEND : HTI_ADMIN,
+                 &admin, ALL_METHODS)) {
+        bits |= HT_RESTRICT_ADMIN;
+        bits |= hti_may_host(policy, who, NULL) ? 0 : HT_RESTRICT_RECORDS;
+    }
+    bits |=
+        hti_policy_peer(policy, who) != HTI_MAY_ALL ? HT_RESTRICT_TARGETS : 0;
+    bits |= denies(policy, who, NO_USER) ? HT_RESTRICT_USER : 0;
+    return (uint8_t)bits;
+}
+
+/* ---- the fast check for messages ---------------------------------------- */
 
 static bool add_bit(void *word, uint32_t subject)
 {

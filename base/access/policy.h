@@ -43,6 +43,11 @@
 #define HTI_TARGET_MAX    600
 /* A rule with this target takes away the right to name a user. */
 #define HTI_DENY_USER "deny user"
+/* A rule with this target keeps a node that may write to a store from hosting
+ * entities, and so from their records. */
+#define HTI_DENY_ENTITIES "deny entities"
+/* The name of a member of a store, or of another Raft group, begins so. */
+#define HTI_RAFT_PREFIX HTI_SYSTEM_PREFIX "raft."
 
 enum hti_verb {
     HTI_SEND = 1,  /* cast to it, call it, monitor it */
@@ -84,6 +89,8 @@ struct hti_object {
     const char *scope; /* a group's; NULL: the default scope */
     /* The target is a system actor, whatever its name is. */
     bool system;
+    /* The text is "ref" because the actor has no name. */
+    bool unnamed;
     /* If this is set, the object stands for any target in the set.  That works
      * only for HTI_SEND and HTI_STOP, and only for nodes that have rules.  The
      * defaults grant no right to a set. */
@@ -128,9 +135,8 @@ bool hti_may(const struct hti_policy *policy,
  * its defaults. */
 bool hti_policy_names(const struct hti_policy *policy,
                       const struct hti_principal *who);
-/* Returns whether one of the principal's rules is HTI_DENY_USER. */
-bool hti_policy_denies_user(const struct hti_policy *policy,
-                            const struct hti_principal *who);
+/* Matches a node's name with a pattern in which * stands for any text. */
+bool hti_name_matches(const char *pattern, const char *name);
 /* Returns the list of the rules' wildcard names that match a certified node.
  * The caller frees it with free().  Returns NULL if who is no certified node,
  * policy is NULL, or memory is short. */
@@ -138,6 +144,25 @@ uint32_t *hti_policy_wildcards(const struct hti_policy *policy,
                                const struct hti_principal *who);
 /* The list of wildcards for a node that matches none. */
 extern const uint32_t hti_no_wildcards[1];
+
+/* ---- the store and the entities ----------------------------------------- */
+
+/* Returns whether who may send every method to the system actor of that name.
+ */
+bool hti_may_send_all(const struct hti_policy *policy,
+                      const struct hti_principal *who,
+                      const char *name);
+/* Returns whether who may host entities, and so use their records, in the store
+ * whose members have this name.  NULL stands for any store. */
+bool hti_may_host(const struct hti_policy *policy,
+                  const struct hti_principal *who,
+                  const char *member);
+/* Returns whether a rule lets who send every method to some Raft group. */
+bool hti_may_replicate(const struct hti_policy *policy,
+                       const struct hti_principal *who);
+/* Returns the HT_RESTRICT_* bits of all that who sends. */
+uint8_t hti_policy_restriction(const struct hti_policy *policy,
+                               const struct hti_principal *who);
 
 /* ---- many targets as one ------------------------------------------------ */
 

@@ -53,8 +53,10 @@ struct pattern {
 
 /* Beside a verb: for some method, whichever that is. */
 #define SOME_METHOD (HTI_ADMIN << 1)
-/* The rule HTI_DENY_USER is kept as a grant of this verb. */
-#define NO_USER (HTI_ADMIN << 2)
+/* The rules HTI_DENY_USER and HTI_DENY_ENTITIES are kept as grants of these
+ * verbs. */
+#define NO_USER     (HTI_ADMIN << 2)
+#define NO_ENTITIES (HTI_ADMIN << 3)
 
 /* A subject may do this to the targets of a pattern.  Without the pattern, it
  * is called a right. */

@@ -84,8 +84,10 @@ static bool read_target(struct rule *rule)
     const char *star;
     char *rest;
 
-    if (rule->subject.kind != CLAIM && strcmp(text, HTI_DENY_USER) == 0) {
-        rule->verbs = NO_USER;
+    rule->verbs = equal(text, HTI_DENY_USER)       ? NO_USER
+                  : equal(text, HTI_DENY_ENTITIES) ? NO_ENTITIES
+                                                   : 0;
+    if (rule->subject.kind != CLAIM && rule->verbs != 0) {
         pattern->stem = "";
         return true;
     }

@@ -133,4 +133,10 @@ static inline double hti_f64_of_bits(uint64_t bits)
     return v;
 }
 
+static inline bool hti_bytes_begin(ht_bytes bytes, const char *prefix)
+{
+    return bytes.len >= strlen(prefix) &&
+           memcmp(bytes.data, prefix, strlen(prefix)) == 0;
+}
+
 #endif /* BASE_DATA_BYTES_H */

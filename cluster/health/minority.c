@@ -3,7 +3,7 @@
  * cluster, as happens on the smaller side of a network partition.  The cluster
  * here means this node and the nodes that it was connected to within the last
  * hour, except those that announced that they were leaving, and visitors
- * (cluster.h) that have ended in order. */
+ * (cluster.h) that have ended in order.  Devices are no part of it. */
 #include "base/data/container.h"
 #include "cluster/state/state.h"
 

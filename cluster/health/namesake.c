@@ -25,12 +25,12 @@ void hti_namesake_tell(struct hti_link *link)
     }
 }
 
-/* A client, or a node with only a role's cookie, must not be able to take a
- * member out of service. */
-static bool is_member(const struct hti_hello *peer)
+/* A client or a restricted node must not be able to take a member out of
+ * service. */
+static bool is_believed(const struct hti_link *link)
 {
-    return peer->hardtack && peer->role[0] == '\0' &&
-           (peer->flags & HTI_HELLO_HIDDEN) == 0;
+    return link->standing == HTI_STANDING_MEMBER &&
+           hti_link_is_privileged(link);
 }
 
 void hti_namesake_told(struct hti_link *link, const struct hti_hello *peer)
@@ -40,9 +40,9 @@ void hti_namesake_told(struct hti_link *link, const struct hti_hello *peer)
 
     pthread_mutex_lock(&c->lock);
     /* A node that leaves is expected to have a successor. */
-    is_news = is_member(peer) && !c->is_replaced && !c->leaving;
+    is_news = is_believed(link) && !c->is_replaced && !c->leaving;
     c->is_replaced = c->is_replaced || is_news;
-    if (is_member(peer)) {
+    if (is_believed(link)) {
         c->replaced_ms = ht_now_ms(c->node);
     }
     hti_cluster_unlock(c);
@@ -57,7 +57,7 @@ void hti_namesake_told(struct hti_link *link, const struct hti_hello *peer)
 
 void hti_namesake_accepted(struct hti_link *link)
 {
-    if (is_member(hti_session_peer(link->session))) {
+    if (link->standing == HTI_STANDING_MEMBER) {
         link->cluster->is_replaced = false;
     }
 }

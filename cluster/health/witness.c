@@ -98,7 +98,7 @@ void hti_witness_asked(struct hti_link *link, const Hardtack__Wire__Ask *m)
     struct hti_cluster *c = link->cluster;
     const struct hti_link *about;
 
-    if (!hti_link_is_member(link) || m->instance.len != HTI_INSTANCE_BYTES) {
+    if (!hti_link_can_witness(link) || m->instance.len != HTI_INSTANCE_BYTES) {
         return;
     }
     pthread_mutex_lock(&c->lock);

@@ -82,6 +82,12 @@ static bool is_hardtack_name(const struct hti_peer *peer)
     return false;
 }
 
+static bool has_same_role(const struct hti_link *link,
+                          const struct hti_hello *hello)
+{
+    return strcmp(hti_session_peer(link->session)->role, hello->role) == 0;
+}
+
 enum comparison {
     SAME_INCARNATION,
     NEWER_INCARNATION,
@@ -322,6 +328,7 @@ bool hti_admission_is_replaced(void *arg, const struct hti_hello *hello)
     peer = hti_peer_find(c, hello->name);
     is_replaced = peer != NULL &&
                   compare_incarnations(peer, hello) == OLDER_INCARNATION &&
+                  has_same_role(TAILQ_FIRST(&peer->links), hello) &&
                   !TAILQ_FIRST(&peer->links)->is_broken;
     hti_cluster_unlock(c);
     return is_replaced;
@@ -553,6 +560,38 @@ displace(struct hti_link *loser, const struct hti_hello *winner, ht_err why)
     hti_link_unref(loser);
 }
 
+/* Returns how far the link's peer may fill the table of peers. */
+static unsigned room_for(const struct hti_link *link)
+{
+    if (hti_link_is_privileged(link)) {
+        return HTI_PEERS_MAX;
+    }
+    return link->standing == HTI_STANDING_MEMBER ||
+                   link->standing == HTI_STANDING_ROLE_SERVER
+               ? HTI_PEERS_USUAL + HTI_PEERS_RESERVE
+               : HTI_PEERS_USUAL;
+}
+
+/* Returns whether the name is that of a member, or of a connected node without
+ * the newcomer's role.  A link that a reload has broken by revoking its cookie
+ * does not count, because its node may come back with another role. */
+static bool is_name_of_another(const struct hti_cluster *c,
+                               const struct hti_peer *peer,
+                               const struct hti_hello *hello)
+{
+    const struct hti_link *link = TAILQ_FIRST(&peer->links);
+    const struct hti_hello *old;
+
+    if (peer->member || peer->configured) {
+        return true;
+    }
+    if (link == NULL || has_same_role(link, hello)) {
+        return false;
+    }
+    old = hti_session_peer(link->session);
+    return !link->is_broken || !hti_role_is_revoked(c, old->role, old->key_id);
+}
+
 /* Judges once, with the lock held.  HT_OK without losers: the link is
  * attached. */
 static ht_err open_round(struct hti_cluster *c,
@@ -575,14 +614,21 @@ static ht_err open_round(struct hti_cluster *c,
     if (hti_role_is_revoked(c, hello->role, hello->key_id)) {
         return HT_EAUTH;
     }
+    if (link->has_old_rights || !hti_role_admits(c, hello->role, hello->name)) {
+        return HT_EDENIED;
+    }
+    if (hti_peer_find(c, hello->name) == NULL &&
+        !hti_peers_make_room(c, room_for(link), hello->hardtack)) {
+        return HT_EBUSY;
+    }
     peer = hti_peer_get(c, hello->name, hello->hardtack);
     if (peer == NULL) {
-        return hti_peers_have_room(c, hello->hardtack) ? HT_ENOMEM : HT_EBUSY;
+        return HT_ENOMEM;
     }
-    /* Else a role's cookie would be enough to receive what is sent to a member.
-     * A certificate names its node, so it may come with a role as well. */
+    /* Else a role's cookie would be enough to receive what is sent to another
+     * node.  A certificate names its node, so it may come with any role. */
     if (hello->role[0] != '\0' && link->mode != HTI_MODE_TLS &&
-        (peer->member || peer->configured)) {
+        is_name_of_another(c, peer, hello)) {
         return HT_EDENIED;
     }
     compared = compare_incarnations(peer, hello);
@@ -631,10 +677,22 @@ static ht_log_level log_level(const struct hti_link *link)
 static void log_up(struct hti_link *link)
 {
     hti_log(hti_rt_log(link->cluster->node), log_level(link), "HT-NODE-UP",
-            "name=\"%s\" address=\"%s\" auth=%s initiated=%s incarnation=%llu",
+            "name=\"%s\" address=\"%s\" auth=%s initiated=%s incarnation=%llu "
+            "role=\"%s\" restricted=%s",
             link->name, link->address, hti_link_auth(link),
             link->initiated ? "yes" : "no",
-            (unsigned long long)link->incarnation);
+            (unsigned long long)link->incarnation,
+            hti_session_peer(link->session)->role,
+            hti_link_is_restricted(link) ? "yes" : "no");
+    if (link->initiated && link->rights.who.kind == HTI_MEMBER &&
+        hti_rt_has_rules_for(link->cluster->node, link->name)) {
+        hti_log(hti_rt_log(link->cluster->node), HT_LOG_WARN,
+                "HT-NODE-UNRESTRICTED",
+                "name=\"%s\" text=\"a rule names this peer, but it was dialled "
+                "without certificates, and so has all rights; dial it with "
+                "encryption = tls\"",
+                link->name);
+    }
     if (link->erl != NULL && link->erl->has_namesake) {
         hti_log(hti_rt_log(link->cluster->node), HT_LOG_WARN,
                 "HT-ERLANG-NAMESAKE",
@@ -653,6 +711,7 @@ ht_err hti_admission_on_open(void *arg, const struct hti_hello *hello)
     ht_err err, why = HT_OK;
     size_t count;
 
+    hti_link_set_rights(link, hello);
     if (hello->has_replaced_us) {
         hti_namesake_told(link, hello);
         return HT_EEXIST;
@@ -676,7 +735,6 @@ ht_err hti_admission_on_open(void *arg, const struct hti_hello *hello)
     if (link->joins != NULL) {
         return HT_OK;
     }
-    hti_link_set_rights(link, hello);
     log_up(link);
     hti_link_event(link, HT_NODE_AUTHENTICATED, HT_OK, "");
     if (hello->erlang) {
@@ -738,9 +796,10 @@ static bool is_closed_on_purpose(struct hti_link *link)
  * those to Rust and Erlang, it is normal that the connection closes. */
 static bool is_lost_without_notice(struct hti_link *link, ht_err err)
 {
-    return !link->hidden && !link->has_role && !link->leaving &&
-           !link->peer_ends && err != HT_ECLOSED && err != HT_EDUPLICATE &&
-           !is_closed_on_purpose(link) &&
+    return (link->standing == HTI_STANDING_MEMBER ||
+            link->standing == HTI_STANDING_FOREIGN) &&
+           !link->leaving && !link->peer_ends && err != HT_ECLOSED &&
+           err != HT_EDUPLICATE && !is_closed_on_purpose(link) &&
            (link->outlives || err == HT_ETIMEDOUT);
 }
 

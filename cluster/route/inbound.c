@@ -54,8 +54,8 @@ void hti_inbound_dropped(struct hti_link *link,
                          const struct hti_view *view,
                          ht_err err)
 {
-    bool is_for_user =
-        link->rights.denies_user && hti_user_of(view->metadata) != NULL;
+    bool is_for_user = (link->rights.restriction & HT_RESTRICT_USER) != 0 &&
+                       hti_user_of(view->metadata) != NULL;
     char what[300];
 
     if (err != HT_EDENIED) {

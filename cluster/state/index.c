@@ -38,7 +38,8 @@ make_due(struct hti_deadline **heap, struct hti_deadline *entry, bool belongs)
 
 static bool is_dialable(const struct hti_link *link)
 {
-    return !link->hidden && !link->admin &&
+    return link->standing != HTI_STANDING_CLIENT &&
+           link->standing != HTI_STANDING_DEVICE && !link->admin &&
            link->connection_string[0] != '\0' &&
            !hti_address_is_closed(link->connection_string);
 }
@@ -48,13 +49,13 @@ void hti_link_reindex(struct hti_link *link)
     struct hti_index *index = &link->cluster->index;
     bool attached = link->peer != NULL;
     bool resumable =
-        attached && link->outlives && !link->has_role && !link->hidden;
+        attached && link->outlives && link->standing == HTI_STANDING_MEMBER;
 
     put(link, HTI_LINKS_RESUMABLE, resumable);
     put(link, HTI_LINKS_SILENT,
         resumable && link->is_broken && link->grace.is_silent);
     put(link, HTI_LINKS_WITNESS,
-        link->is_ready && !link->is_broken && hti_link_is_member(link));
+        link->is_ready && !link->is_broken && hti_link_can_witness(link));
     put(link, HTI_LINKS_DIALABLE, attached && is_dialable(link));
     put(link, HTI_LINKS_OUTDATED, attached && link->is_outdated);
     make_due(&index->graces, &link->index.grace, link->is_broken);

@@ -182,8 +182,8 @@ bool hti_link_is_visitor(const struct hti_link *link)
            hti_address_is_closed(link->connection_string);
 }
 
-bool hti_link_is_member(const struct hti_link *link)
+bool hti_link_can_witness(const struct hti_link *link)
 {
-    return (link->capabilities & HTI_CAP_MEMBERS) != 0 && !link->hidden &&
-           !link->has_role;
+    return (link->capabilities & HTI_CAP_MEMBERS) != 0 &&
+           link->standing == HTI_STANDING_MEMBER;
 }

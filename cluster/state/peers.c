@@ -34,7 +34,7 @@ void hti_peer_unmiss(struct hti_cluster *c, struct hti_peer *peer)
 {
     if (hti_deadline_is_armed(&peer->lost)) {
         hti_heap_remove(&c->peer_index.lost, &peer->lost);
-        c->peer_index.lost_count--;
+        c->peer_index.lost_count -= !peer->is_device;
     }
 }
 
@@ -50,12 +50,16 @@ void hti_peer_reindex(struct hti_cluster *c, struct hti_peer *peer)
     }
     peer->is_unlinked = is_unlinked;
     index->connected_count -= peer->is_connected;
-    peer->is_connected = peer->hardtack && !is_unlinked;
-    index->connected_count += peer->is_connected;
     hti_peer_unmiss(c, peer);
+    if (!is_unlinked) {
+        peer->is_device =
+            TAILQ_FIRST(&peer->links)->standing == HTI_STANDING_DEVICE;
+    }
+    peer->is_connected = peer->hardtack && !is_unlinked && !peer->is_device;
+    index->connected_count += peer->is_connected;
     if (is_lost(peer)) {
         hti_heap_add(&index->lost, &peer->lost, peer->lost_ms);
-        index->lost_count++;
+        index->lost_count += !peer->is_device;
     }
 }
 
@@ -86,10 +90,28 @@ static struct hti_peer *evictable(struct hti_cluster *c, bool for_hardtack)
     return peer;
 }
 
+static unsigned peers_max(bool hardtack)
+{
+    return hardtack ? HTI_PEERS_MAX : HTI_PEERS_USUAL;
+}
+
 bool hti_peers_have_room(struct hti_cluster *c, bool hardtack)
 {
-    return HASH_COUNT(c->peers) < HTI_PEERS_MAX ||
+    return HASH_COUNT(c->peers) < peers_max(hardtack) ||
            evictable(c, hardtack) != NULL;
+}
+
+bool hti_peers_make_room(struct hti_cluster *c, unsigned max, bool hardtack)
+{
+    for (unsigned count = HASH_COUNT(c->peers); count >= max; count--) {
+        struct hti_peer *peer = evictable(c, hardtack);
+
+        if (peer == NULL) {
+            return false;
+        }
+        peer_remove(c, peer);
+    }
+    return true;
 }
 
 struct hti_peer *
@@ -100,12 +122,8 @@ hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack)
     if (peer != NULL) {
         return peer;
     }
-    if (HASH_COUNT(c->peers) >= HTI_PEERS_MAX) {
-        peer = evictable(c, hardtack);
-        if (peer == NULL) {
-            return NULL;
-        }
-        peer_remove(c, peer);
+    if (!hti_peers_make_room(c, peers_max(hardtack), hardtack)) {
+        return NULL;
     }
     peer = calloc(1, sizeof *peer);
     if (peer == NULL) {

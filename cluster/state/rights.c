@@ -9,6 +9,7 @@
 #include "actor/registry/directory.h"
 #include "actor/state/kin.h"
 #include "base/access/policy_internal.h"
+#include "base/data/bytes.h"
 #include "cluster/state/rights.h"
 #include "cluster/state/state.h"
 
@@ -41,26 +42,104 @@ void hti_client_owner(const char *name, char ret_owner[HTI_NAME_BYTES_MAX + 1])
                    name, at);
 }
 
+static enum hti_standing standing_of(const struct hti_rights *rights,
+                                     const struct hti_hello *peer)
+{
+    if ((peer->flags & HTI_HELLO_HIDDEN) != 0) {
+        return HTI_STANDING_CLIENT;
+    }
+    if (!peer->hardtack) {
+        return HTI_STANDING_FOREIGN;
+    }
+    if (peer->role[0] == '\0') {
+        return HTI_STANDING_MEMBER;
+    }
+    return rights->may_replicate ||
+                   (rights->restriction & HT_RESTRICT_RECORDS) == 0
+               ? HTI_STANDING_ROLE_SERVER
+               : HTI_STANDING_DEVICE;
+}
+
 void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer)
 {
     struct hti_principal who = {HTI_MEMBER, .name = link->proved};
 
     if (link->admin) {
         who.kind = HTI_ADMINISTRATOR;
-    } else if (link->erl != NULL) {
+    } else if (peer->erlang) {
         memcpy(link->proved, "erlang", sizeof "erlang");
         who.kind = HTI_ERLANG;
-    } else if (!link->hardtack) {
+    } else if (!peer->hardtack) {
         memcpy(link->proved, "ractor", sizeof "ractor");
         who.kind = HTI_RACTOR;
     } else if (peer->role[0] != '\0') {
         memcpy(link->proved, peer->role, sizeof peer->role);
         who.kind = HTI_ROLE;
     } else if (link->mode == HTI_MODE_TLS) {
-        hti_client_owner(link->name, link->proved);
+        hti_client_owner(peer->name, link->proved);
         who.kind = HTI_CERTIFIED;
     }
     hti_rt_set_rights(link->cluster->node, &link->rights, &who);
+    link->standing = standing_of(&link->rights, peer);
+}
+
+bool hti_link_is_restricted(const struct hti_link *link)
+{
+    return (link->rights.restriction & HT_RESTRICT_TARGETS) != 0;
+}
+
+bool hti_link_is_privileged(const struct hti_link *link)
+{
+    return !hti_link_is_restricted(link) ||
+           (link->rights.restriction & HT_RESTRICT_ADMIN) == 0;
+}
+
+bool hti_cluster_is_restricted(struct hti_cluster *c,
+                               const char *name,
+                               char ret_role[HTI_ROLE_BYTES_MAX + 1])
+{
+    const struct hti_peer *peer;
+    const struct hti_link *link;
+    bool is;
+
+    pthread_mutex_lock(&c->lock);
+    peer = hti_peer_find(c, name);
+    link = peer != NULL ? TAILQ_FIRST(&peer->links) : NULL;
+    is = link != NULL && hti_link_is_restricted(link);
+    (void)snprintf(ret_role, HTI_ROLE_BYTES_MAX + 1, "%s",
+                   is ? hti_session_peer(link->session)->role : "");
+    hti_cluster_unlock(c);
+    return is;
+}
+
+/* The store and the entities address their peers by name, which a role's cookie
+ * does not prove.  The methods that they use among themselves begin with "Ht".
+ * The others stay open, so that an operator can ask a device about its own
+ * store. */
+bool hti_role_may_receive(const struct hti_link *link,
+                          const struct hti_view *view)
+{
+    ht_node *node = link->cluster->node;
+    char name[HTI_NAME_BUF];
+
+    if (!hti_bytes_begin(view->variant, "Ht")) {
+        return true;
+    }
+    if (hti_bytes_equal(view->to_name, hti_bytes_of(HT_ENTITIES))) {
+        return (link->rights.restriction & HT_RESTRICT_RECORDS) == 0;
+    }
+    if (!hti_bytes_begin(view->to_name, HTI_RAFT_PREFIX)) {
+        return true;
+    }
+    (void)snprintf(name, sizeof(name), "%.*s", (int)view->to_name.len,
+                   (const char *)view->to_name.data);
+    /* A node that may announce a store of its own gets the requests of that
+     * store's clients, but no replication. */
+    return hti_rt_may(node, &link->rights, HTI_SEND,
+                      &(struct hti_object){.text = name}, "") ||
+           (hti_bytes_begin(view->variant, "HtKv") &&
+            hti_rt_may_join(node, &link->rights, HTI_SYSTEM_PREFIX "kv",
+                            name + strlen(HTI_RAFT_PREFIX)));
 }
 
 /* Closes the links to nodes that either policy names, so that they connect
@@ -72,11 +151,14 @@ void hti_cluster_policy_changed(void *arg, const struct hti_policy *after)
 
     pthread_mutex_lock(&c->lock);
     TAILQ_FOREACH (link, &c->links, entry) {
-        if (link->peer != NULL && link->rights.who.name != NULL &&
+        if (link->rights.who.name != NULL &&
             (hti_rt_has_rules(c->node, &link->rights) ||
              hti_policy_names(after, &link->rights.who))) {
             atomic_store(&link->rights.word, 0);
-            hti_link_close(link, HT_EDENIED);
+            link->has_old_rights = true;
+            if (link->peer != NULL) {
+                hti_link_close(link, HT_EDENIED);
+            }
         }
     }
     hti_cluster_unlock(c);
@@ -95,7 +177,7 @@ bool hti_role_is_revoked(const struct hti_cluster *c,
     return keys == NULL || strcmp(hti_keyring_role(c->keys, keys), role) != 0;
 }
 
-/* Returns HTI_CLIENT if no such node is connected, or if it is hidden. */
+/* Returns HTI_CLIENT if no such node is connected, or if it is no member. */
 static enum hti_principal_kind kind_of(struct hti_cluster *c, const char *name)
 {
     enum hti_principal_kind kind = HTI_CLIENT;
@@ -106,10 +188,7 @@ static enum hti_principal_kind kind_of(struct hti_cluster *c, const char *name)
     peer = hti_peer_find(c, name);
     for (link = peer != NULL ? TAILQ_FIRST(&peer->links) : NULL; link != NULL;
          link = TAILQ_NEXT(link, peer_entry)) {
-        /* A new link gets its rights without this lock.  The word is written
-         * last, and is 0 until then. */
-        if (!link->hidden && atomic_load(&link->rights.word) != 0 &&
-            link->rights.who.name != NULL) {
+        if (link->standing == HTI_STANDING_MEMBER && !link->has_old_rights) {
             kind = link->rights.who.kind;
         }
     }

@@ -39,8 +39,13 @@
 #include "cluster/state/index.h"
 #include "cluster/state/slots.h"
 
-#define HTI_PEERS_MAX   4096u /* by name */
-#define HTI_TARGETS_MAX 4096u
+/* The table of peers takes this many names of any kind.  Beyond them, it has
+ * one reserve for servers, and a second one for those that no rule restricts
+ * and for administrators. */
+#define HTI_PEERS_USUAL   4096u
+#define HTI_PEERS_RESERVE 128u
+#define HTI_PEERS_MAX     (HTI_PEERS_USUAL + 2 * HTI_PEERS_RESERVE)
+#define HTI_TARGETS_MAX   4096u
 /* How many actors and how many group memberships of a ractor node are stored.
  * The limit is lower than for a Hardtack node, because ractor's handshake
  * proves less. */
@@ -133,6 +138,7 @@ struct hti_peer {
      * Hardtack node or used by one.  No ractor node may take it. */
     bool hardtack;
     bool member; /* seen with the cluster's cookie: no role may take the name */
+    bool is_device; /* Its latest link had HTI_STANDING_DEVICE. */
     /* Its last link was that of a visitor (hti_cluster_is_visitor()), which has
      * ended the link itself. */
     bool has_gone;
@@ -155,7 +161,8 @@ struct hti_peer {
 struct hti_peer_index {
     /* The peers without a link, in the order in which they lost it. */
     TAILQ_HEAD(, hti_peer) unlinked;
-    /* The Hardtack nodes that have a link, and those that are missed. */
+    /* The Hardtack nodes that have a link, and those that are missed.  Devices
+     * are not counted. */
     unsigned connected_count, lost_count;
     struct hti_deadline *lost; /* the missed nodes, by their lost_ms */
 };
@@ -237,6 +244,19 @@ struct hti_grace {
     struct hti_witness witnesses[HTI_WITNESSES];
 };
 
+/* What a peer is to the cluster.  hti_link_set_rights() decides that once. */
+enum hti_standing {
+    HTI_STANDING_CLIENT,  /* It is hidden, or has not proved itself yet. */
+    HTI_STANDING_FOREIGN, /* It is a ractor or Erlang node. */
+    /* Its role may neither replicate a store nor host entities. */
+    HTI_STANDING_DEVICE,
+    /* Its role may do one of these, so it counts as a part of the cluster.  But
+     * its word about other nodes does not count. */
+    HTI_STANDING_ROLE_SERVER,
+    /* It has the cluster's cookie, whether or not rules restrict it. */
+    HTI_STANDING_MEMBER,
+};
+
 struct hti_link {
     /* Set when it is made. */
     struct hti_cluster *cluster;
@@ -251,12 +271,15 @@ struct hti_link {
     bool initiated, admin;
     char address[HTI_NAME_BUF];
 
+    /* Set when the peer has proved itself. */
+    struct hti_rights rights;
+    char proved[HTI_NAME_BUF]; /* rights.who.name */
+    enum hti_standing standing;
+
     /* Set when it is attached. */
     uint64_t handle;
     uint64_t payload_max;
     uint64_t capabilities; /* of the peer */
-    struct hti_rights rights;
-    char proved[HTI_NAME_BUF]; /* rights.who.name */
     bool hardtack, hidden, in_zone;
     bool has_role;        /* the peer proved a role's cookie only */
     bool is_guest;        /* see struct hti_hello */
@@ -322,9 +345,10 @@ struct hti_link {
     uint64_t incarnation;
     uint64_t election_id; /* the connection id given by the initiator */
     uint64_t since_ms;
-    uint32_t challenge; /* ractor's, valid if has_challenge */
-    bool has_challenge; /* challenge was issued on it */
-    bool was_attached;  /* it is or was in the tables */
+    uint32_t challenge;  /* ractor's, valid if has_challenge */
+    bool has_challenge;  /* challenge was issued on it */
+    bool was_attached;   /* it is or was in the tables */
+    bool has_old_rights; /* Its rules have changed since it got its rights. */
     bool is_ready;
     bool leaving; /* the peer has sent Leave */
     char leaves_why[64];
@@ -410,6 +434,8 @@ struct hti_cluster {
     struct hti_keyring *keys;
     struct hti_role_times *role_times; /* sorted by role; see times.c */
     size_t role_times_count;
+    struct hti_role_name *role_names; /* sorted by role; see role_names.c */
+    size_t role_names_count;
     bool stopping;
     bool leaving;     /* dials nobody, and no node may dial it */
     bool minority;    /* as last logged */
@@ -545,9 +571,8 @@ bool hti_address_is_closed(const char *connection_string);
 /* Returns whether the attached link leads to a visitor (cluster.h).  The caller
  * holds the cluster's lock. */
 bool hti_link_is_visitor(const struct hti_link *link);
-/* Returns whether the peer is a full member that knows of witnesses.  Clients
- * and nodes with a role's cookie are not. */
-bool hti_link_is_member(const struct hti_link *link);
+/* Returns whether the peer is a member that knows of witnesses. */
+bool hti_link_can_witness(const struct hti_link *link);
 
 /* ---- peers.c: the caller holds the cluster's lock ------------------------ */
 
@@ -559,6 +584,9 @@ struct hti_peer *
 hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack);
 /* Returns whether hti_peer_get() would find room for a further peer. */
 bool hti_peers_have_room(struct hti_cluster *c, bool hardtack);
+/* Evicts unused entries until there are fewer than max, and returns whether
+ * that was possible. */
+bool hti_peers_make_room(struct hti_cluster *c, unsigned max, bool hardtack);
 /* Updates c->peer_index.  Call it after a change of the peer's links, slot or
  * pin. */
 void hti_peer_reindex(struct hti_cluster *c, struct hti_peer *peer);
@@ -569,9 +597,17 @@ void hti_peers_fini(struct hti_cluster *c);
 
 /* ---- rights.c ------------------------------------------------------------ */
 
-/* Sets the link's rights from what the peer has proved.  The caller holds
- * link->lock. */
+/* Sets the link's rights and standing from what the peer has proved.  The
+ * caller holds link->lock. */
 void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer);
+/* Returns whether access rules limit what the peer may reach. */
+bool hti_link_is_restricted(const struct hti_link *link);
+/* Returns whether the peer is not restricted, or is an administrator. */
+bool hti_link_is_privileged(const struct hti_link *link);
+/* Returns whether a message may be sent to a peer that has a role.  It may take
+ * the directory lock. */
+bool hti_role_may_receive(const struct hti_link *link,
+                          const struct hti_view *view);
 /* Returns whether the cookie with which a peer has proved a role no longer
  * gives that role.  It returns false for the role "".  The caller holds the
  * cluster's lock. */
@@ -583,6 +619,14 @@ void hti_link_denied(struct hti_link *link, const char *verb, const char *what);
 /* Closes the links to the nodes that the old or the new access rules name, so
  * that they reconnect under the new rules.  arg is the cluster. */
 void hti_cluster_policy_changed(void *arg, const struct hti_policy *after);
+
+/* ---- role_names.c -------------------------------------------------------- */
+
+/* Returns whether a node with that role, or with the role "", may have the
+ * name.  The caller holds the cluster's lock. */
+bool hti_role_admits(const struct hti_cluster *c,
+                     const char *role,
+                     const char *name);
 
 /* ---- times.c ------------------------------------------------------------- */
 

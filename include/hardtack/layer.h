@@ -167,6 +167,15 @@ HT_API void ht_send_vouched(bool on);
  */
 HT_API bool ht_is_vouched(const ht_actor *self);
 
+/**
+ * The bits of a *restriction*, which says what a caller may not do.  The
+ * program's own actors and the nodes with the cluster's cookie have none.
+ */
+#define HT_RESTRICT_ADMIN   1u /* It may not administer. */
+#define HT_RESTRICT_TARGETS 2u /* Access rules limit what it may reach. */
+#define HT_RESTRICT_RECORDS 4u /* It may not use the records of entities. */
+#define HT_RESTRICT_USER    8u /* It may not name a user. */
+
 /* ---- letters ------------------------------------------------------------ */
 
 /**

@@ -176,7 +176,9 @@ typedef struct ht_rule {
     const char *peer;
     /* What the rule lets the nodes reach, such as "send group:calculators".
      * The syntax is that of the setting `targets` in the section [allow] of
-     * hardtack.conf(5).  "deny user" forbids the nodes to name a user. */
+     * hardtack.conf(5).  "deny user" forbids the nodes to name a user, and
+     * "deny entities" keeps a right to write to the store from including the
+     * records of entities. */
     const char *target;
 } ht_rule;
 
@@ -206,6 +208,17 @@ typedef struct ht_role_times {
 } ht_role_times;
 
 /**
+ * A pattern for the names of the nodes of one role (ht_role).  If a role has
+ * patterns, a node with its cookie is refused unless its name matches one.
+ */
+typedef struct ht_role_name {
+    /* The name of a role in ht_config.access. */
+    const char *role;
+    /* A name such as "lamp-*@*", in which a * matches any text. */
+    const char *pattern;
+} ht_role_name;
+
+/**
  * Further settings of a node, to which ht_config.more points.  Zero selects the
  * default of every field.  Strings and arrays are copied.
  */
@@ -220,7 +233,10 @@ typedef struct ht_config_more {
     /* The roles that have their own heartbeat or limit of silence. */
     const ht_role_times *role_times;
     size_t role_times_count;
-    uint64_t reserved[27]; /* must be zero */
+    /* The names that the nodes of roles may take. */
+    const ht_role_name *role_names;
+    size_t role_names_count;
+    uint64_t reserved[25]; /* must be zero */
 } ht_config_more;
 
 /**

@@ -198,6 +198,24 @@ static void add_node(const ht_peer_info *info, void *arg)
     node->full_lost = info->full_lost;
 }
 
+static void add_rights(struct hti_arena *memory,
+                       ht_node *node,
+                       const Hardtack__Admin__NodesReply *out)
+{
+    struct hti_cluster *cluster = hti_rt_slot(node, HTI_SLOT_CLUSTER);
+    char role[HTI_ROLE_BYTES_MAX + 1];
+
+    for (size_t i = 0; cluster != NULL && i < out->n_nodes; i++) {
+        Hardtack__Admin__Node *peer = out->nodes[i];
+
+        if (peer->auth[0] != '\0') {
+            peer->restricted =
+                hti_cluster_is_restricted(cluster, peer->name, role);
+            peer->role = hti_arena_text(memory, role);
+        }
+    }
+}
+
 static int compare_nodes(const void *a, const void *b)
 {
     const Hardtack__Admin__Node *const *left = a;
@@ -233,7 +251,8 @@ hti_admin_nodes(struct hti_arena *memory,
     out->nodes += request->after;
     out->n_nodes -= (size_t)request->after;
     out->n_nodes = out->n_nodes < max ? out->n_nodes : max;
-    return out;
+    add_rights(memory, node, out);
+    return hti_arena_starved(memory) ? NULL : out;
 }
 
 /* ---- groups ------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/report/reserved.h"
+#include "node/config/ignored.h"
 #include "node/config/internal.h"
 
 void hti_access_free(struct hti_access *access)
@@ -188,11 +189,38 @@ static bool lists_role(const ht_access *access, const char *name)
     return false;
 }
 
-ht_err hti_settings_check_role_times(const struct hti_settings *s,
-                                     const ht_config *config)
+static ht_err check_role_names(const ht_access *access,
+                               const ht_config_more *more)
+{
+    for (size_t i = 0; i < more->role_names_count; i++) {
+        const ht_role_name *at =
+            more->role_names != NULL ? &more->role_names[i] : NULL;
+
+        if (at == NULL || at->role == NULL || at->pattern == NULL) {
+            return hti_start_fail(
+                HT_EINVAL, "role_names is NULL, or lacks a role or a pattern");
+        }
+        if (!lists_role(access, at->role)) {
+            return hti_start_fail(
+                HT_ECONFIG, "role_names: there is no role \"%s\"", at->role);
+        }
+        if (strlen(at->pattern) > HTI_NAME_BYTES_MAX ||
+            !hti_pattern_can_match(at->pattern)) {
+            return hti_start_fail(
+                HT_ECONFIG,
+                "role %s: \"%s\" in names matches no node; expected NAME@HOST, "
+                "in which * stands for any text",
+                at->role, at->pattern);
+        }
+    }
+    return HT_OK;
+}
+
+ht_err hti_settings_check_roles(const struct hti_settings *s,
+                                const ht_config *config)
 {
     const ht_config_more *more = config->more;
-    ht_err err = HT_OK;
+    ht_err err = more != NULL ? check_role_names(&config->access, more) : HT_OK;
 
     for (size_t i = 0;
          more != NULL && i < more->role_times_count && err == HT_OK; i++) {

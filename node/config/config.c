@@ -248,6 +248,8 @@ static ht_err copy_more(struct hti_settings *s)
     *more = s->c.more != NULL ? *s->c.more : (ht_config_more){0};
     more->role_times = NULL; /* The cluster gets its own copy. */
     more->role_times_count = 0;
+    more->role_names = NULL;
+    more->role_names_count = 0;
     s->c.more = more;
     err = hti_settings_copy_text(s, &more->trace_proxy);
     if (err == HT_OK) {
@@ -662,7 +664,7 @@ ht_err hti_settings_new(const ht_config *config,
         err = steps[i](s);
     }
     if (err == HT_OK) {
-        err = hti_settings_check_role_times(s, config);
+        err = hti_settings_check_roles(s, config);
     }
     s->c.cookie = s->c.ractor_cookie = NULL;
     s->c.listeners = NULL;

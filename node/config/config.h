@@ -85,9 +85,9 @@ HT_MUSTUSE ht_err hti_settings_check_times(const struct hti_settings *s,
                                            const char *name,
                                            uint32_t heartbeat_ms,
                                            uint32_t silence_ms);
-/* Checks config->more->role_times against the roles of config. */
-HT_MUSTUSE ht_err hti_settings_check_role_times(const struct hti_settings *s,
-                                                const ht_config *config);
+/* Checks the times and the names that config->more gives to roles. */
+HT_MUSTUSE ht_err hti_settings_check_roles(const struct hti_settings *s,
+                                           const ht_config *config);
 
 HT_MUSTUSE ht_err hti_access_new(const struct hti_settings *settings,
                                  const ht_access *from,

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/config/ignored.h"
 
-#include <hardtack/actor.h>
+#include <hardtack/layer.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/access/target.h"
 #include "base/report/invalid.h"
 #include "base/text/node_name.h"
 #include "node/config/internal.h"
@@ -99,7 +101,7 @@ static bool ignores_client_cert(const struct hti_settings *s,
 
 /* ---- rules -------------------------------------------------------------- */
 
-static bool can_match(const char *peer)
+bool hti_pattern_can_match(const char *peer)
 {
     const char *at = strchr(peer, '@');
 
@@ -120,7 +122,7 @@ static bool evades_denial(const struct hti_policy *policy, const ht_rule *rule)
         .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
         .name = rule->role != NULL ? rule->role : rule->peer};
 
-    return hti_policy_denies_user(policy, &who) &&
+    return (hti_policy_restriction(policy, &who) & HT_RESTRICT_USER) != 0 &&
            hti_may(policy, &who, HTI_SEND, &manager, "HtRequest");
 }
 
@@ -150,32 +152,58 @@ static bool may_share_nodes(const ht_rule *a, const ht_rule *b)
                                  may_overlap(a->peer, b->peer);
 }
 
+static bool is_denial(const ht_rule *rule)
+{
+    return strcmp(rule->target, HTI_DENY_USER) == 0 ||
+           strcmp(rule->target, HTI_DENY_ENTITIES) == 0;
+}
+
 /* Any rule replaces the default rights of its nodes.  A role with a cookie has
  * none to lose. */
 static bool takes_all_rights(const ht_access *access, const ht_rule *rule)
 {
-    bool takes = strcmp(rule->target, HTI_DENY_USER) == 0 &&
+    bool takes = is_denial(rule) &&
                  (rule->role == NULL || strcmp(rule->role, "ractor") == 0 ||
                   strcmp(rule->role, "erlang") == 0);
 
     for (size_t i = 0; takes && i < access->rules_count; i++) {
         takes = !may_share_nodes(rule, &access->rules[i]) ||
-                strcmp(access->rules[i].target, HTI_DENY_USER) == 0;
+                is_denial(&access->rules[i]);
     }
     return takes;
+}
+
+/* A peer reaches only the actors of this node, whose names have no node. */
+static bool names_a_node(const ht_rule *rule)
+{
+    char text[HTI_TARGET_MAX + 1], *rest = text, *word;
+    ht_target target;
+
+    (void)snprintf(text, sizeof(text), "%s", rule->target);
+    while ((word = strsep(&rest, " ")) != NULL && strchr(word, '=') == NULL) {
+        if (hti_target_split(&target, word) == NULL &&
+            target.kind == HT_TARGET_NODE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static const char *why_weak(const ht_access *access,
                             const struct hti_policy *policy,
                             const ht_rule *rule)
 {
-    if (rule->peer != NULL && !can_match(rule->peer)) {
+    if (rule->peer != NULL && !hti_pattern_can_match(rule->peer)) {
         return "peer matches no node, so the rule restricts nobody; write one "
                "NAME@HOST in each rule";
     }
     if (takes_all_rights(access, rule)) {
-        return "deny user is the only target, so these nodes may do nothing; "
+        return "the targets only deny, so these nodes may do nothing; "
                "add the targets that they need";
+    }
+    if (names_a_node(rule)) {
+        return "a target NODE@HOST:NAME grants nothing to a node; write NAME "
+               "in the rules of the node that has the actor";
     }
     return evades_denial(policy, rule)
                ? "deny user does not protect entities from a node that may "
@@ -187,7 +215,7 @@ void hti_warn_of_access(const struct hti_log *log,
                         const ht_access *access,
                         const struct hti_policy *policy)
 {
-    const char *warned[LINES_MAX];
+    const char *warned[LINES_MAX], *reasons[LINES_MAX];
     unsigned lines = 0;
 
     warn_if(log, HTI_LACKS_COUNT(access, rules));
@@ -201,11 +229,13 @@ void hti_warn_of_access(const struct hti_log *log,
 
         /* A section [allow] has a rule for each of its targets. */
         for (unsigned k = 0; k < lines; k++) {
-            why = strcmp(whom, warned[k]) != 0 ? why : NULL;
+            why =
+                strcmp(whom, warned[k]) != 0 || why != reasons[k] ? why : NULL;
         }
         if (why != NULL) {
             hti_log(log, HT_LOG_WARN, "HT-INVALID",
                     "type=ht_rule why=%s for=%s", why, whom);
+            reasons[lines] = why;
             warned[lines++] = whom;
         }
     }
@@ -265,6 +295,7 @@ void hti_warn_of_config(const struct hti_log *log,
     warn_if(log, HTI_LACKS_COUNT(c, peers));
     warn_if(log, HTI_LACKS_COUNT(c, listeners));
     warn_if(log, HTI_LACKS_COUNT(more, role_times));
+    warn_if(log, HTI_LACKS_COUNT(more, role_names));
     warn_if(log, c->advertise != NULL && !hti_settings_takes(s, ~0u),
             "advertise opens no listener; set port");
     warn_if(log, c->threads > 1 && c->single_threaded,

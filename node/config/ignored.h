@@ -23,6 +23,9 @@ void hti_warn_of_tls(const struct hti_log *log,
 void hti_warn_of_masks(const struct hti_log *log,
                        const struct hti_settings *s,
                        const ht_config *config);
+/* Returns whether any node's name can match a pattern, in which * stands for
+ * any text. */
+bool hti_pattern_can_match(const char *peer);
 /* Looks at the roles and the rules, from which policy was built. */
 void hti_warn_of_access(const struct hti_log *log,
                         const ht_access *access,

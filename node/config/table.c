@@ -600,6 +600,13 @@ static const ht_setting role[] = {
      .required = true,
      .live = true,
      .help = "The role's cookies.  They must differ from those in [security]."},
+    {.name = "names",
+     ROLE(LIST, names),
+     .otherwise = "any name",
+     .example = "lamp-*@*",
+     .live = true,
+     .help = "The names that these nodes may take.  * stands for any text.  "
+             "Without it, they can pose as any node that is absent."},
     {.name = "deny_user",
      ROLE(BOOL, deny_user),
      .live = true,
@@ -645,8 +652,8 @@ static const ht_setting allow[] = {
      .required = true,
      .live = true,
      .help =
-         "What these nodes may reach: NAME, an actor on any node; "
-         "NODE@HOST:NAME; group:NAME.  A * at the end stands for any text.  A "
+         "What these nodes may reach: NAME, an actor of this node; "
+         "TYPE/ID; group:NAME.  A * at the end stands for any text.  A "
          "word before a target allows only that action: send; join (have "
          "actors in the group); see (know the group's members); stop.  Without "
          "one, send and see are allowed.  After a target, method=NAME allows "
@@ -654,7 +661,8 @@ static const ht_setting allow[] = {
          "\"ref\" stands for all actors without a name, and \"admin\" for "
          "Hardtack's own actors and the right to administer the node.  "
          "\"deny user\" refuses the messages for which these nodes name a "
-         "user."},
+         "user.  \"deny entities\" keeps nodes that may write to the store "
+         "from hosting entities, and from their records."},
     {HTI_END_OF_OWN_SECTION},
 };
 

@@ -42,6 +42,8 @@ struct hti_allow_section {
 struct hti_role_section {
     ht_role role; /* The role's name is the label of the section. */
     uint32_t heartbeat_ms, silence_ms;
+    const char *const *names;
+    size_t names_count;
     bool deny_user;
 };
 

@@ -108,7 +108,7 @@ void hti_program_warn(const struct hti_program *program)
  * again.  So they are checked before anything changes. */
 static ht_err check_times(const struct hti_settings *s, const ht_config *config)
 {
-    ht_err err = hti_settings_check_role_times(s, config);
+    ht_err err = hti_settings_check_roles(s, config);
 
     for (size_t i = 0; i < config->peers_count && err == HT_OK; i++) {
         const ht_peer_config *peer = &config->peers[i];
@@ -144,6 +144,11 @@ ht_err hti_program_reload(struct hti_program *program)
         err = hti_cluster_set_role_times(server->cluster,
                                          config->more->role_times,
                                          config->more->role_times_count);
+    }
+    if (err == HT_OK && server->cluster != NULL) {
+        err = hti_cluster_set_role_names(server->cluster,
+                                         config->more->role_names,
+                                         config->more->role_names_count);
     }
     if (err != HT_OK) {
         ht_config_free(after);

@@ -176,8 +176,8 @@ static void check_indexes(struct hti_cluster *c)
     for (const struct hti_peer *p = c->peers; p != NULL; p = p->hh.next) {
         bool linked = !TAILQ_EMPTY(&p->links);
 
-        connected += p->hardtack && linked;
-        known += p->hardtack &&
+        connected += p->hardtack && p->member && linked;
+        known += p->hardtack && p->member &&
                  (linked || (p->slot != NULL && p->slot->left_at == 0 &&
                              !p->has_gone && p->lost_ms != 0));
         CHECK(p->is_unlinked == !linked);

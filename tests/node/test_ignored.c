@@ -426,6 +426,15 @@ IGNORED(role_times, "role_times_count is 0")
     start();
 }
 
+IGNORED(target_with_a_node, "grants nothing")
+{
+    const ht_rule rule = {role.name, .target = wrong
+                                                   ? "send b@h:echo method=Echo"
+                                                   : "send cart/ann@h:1"};
+
+    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, &rule, 1}));
+}
+
 IGNORED(deny_user, "does not protect entities")
 {
     const ht_rule rules[] = {

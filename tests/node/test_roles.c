@@ -106,6 +106,77 @@ TEST(test_each_role_has_its_own_rights)
     check_roles(HT_ENCRYPT_NONE, HTI_PLAIN_COOKIES_MAX - 1);
 }
 
+/* Starts a node of a role under any name.  Returns NULL if the hub refuses it.
+ */
+static ht_node *pose(ht_node *hub, size_t role, const char *name)
+{
+    ht_config config = node_config(name, HT_ENCRYPT_COOKIE, &log_);
+    char address[64];
+    ht_node *node;
+
+    config.cookie = names[role];
+    config.weak_cookie = true;
+    config.hidden = true;
+    node = node_start(&config);
+    if (ht_connect_wait(node, node_address(hub, address),
+                        &(ht_connect_opts){.timeout_ms = PATIENCE_MS}) !=
+        HT_OK) {
+        ht_node_free(node);
+        return NULL;
+    }
+    return node;
+}
+
+TEST(test_a_role_takes_neither_the_link_of_another_nor_any_name)
+{
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
+    const ht_config_more more = {.role_names =
+                                     &(ht_role_name){names[0], "lock*@*"},
+                                 .role_names_count = 1};
+    ht_node *hub, *lock, *successor;
+    struct echo echo = {0};
+
+    config.more = &more;
+    hub = node_start(&config);
+    echo_spawn(hub, &echo);
+    CHECK(pose(hub, 0, "store") == NULL);
+    CHECK((lock = pose(hub, 0, "lock")) != NULL);
+    CHECK(pose(hub, 1, "lock") == NULL);
+    CHECK_OK(call_echo(lock));
+    CHECK((successor = pose(hub, 0, "lock")) != NULL);
+    ht_node_free(successor);
+    ht_node_free(lock);
+    ht_node_free(hub);
+}
+
+TEST(test_a_prefix_of_ref_opens_no_actor_without_a_name)
+{
+    static const char *const targets[] = {"send r*", "send ref", "send *"};
+    static const ht_behavior mute = {0};
+
+    for (size_t i = 0; i < 3; i++) {
+        const ht_rule own[] = {{names[0], .target = targets[i]},
+                               {names[0], .target = "echo"}};
+        ht_config config = hub_config(HT_ENCRYPT_COOKIE, 1);
+        struct echo echo = {0};
+        ht_node *hub, *edge;
+        ht_reply reply;
+        ht_ref ref;
+
+        config.access = (ht_access){roles, 1, own, 2};
+        hub = node_start(&config);
+        echo_spawn(hub, &echo);
+        CHECK_OK(ht_spawn(hub, &(ht_actor_spec){.behavior = &mute}, &ref));
+        edge = edge_start(hub, HT_ENCRYPT_COOKIE, 0);
+        ref.node = ht_find(edge, "echo").node;
+        CHECK_ERR(ht_call_wait(edge, ref, "Any", NULL, 0, PATIENCE_MS, &reply),
+                  i == 0 ? HT_EDENIED : HT_ENOVARIANT);
+        ht_reply_fini(&reply);
+        ht_node_free(edge);
+        ht_node_free(hub);
+    }
+}
+
 static ht_err call_for_ann(ht_node *edge)
 {
     ht_err err;
@@ -280,6 +351,15 @@ TEST(test_a_peer_has_the_rights_of_its_pattern)
         hub, &(ht_access){.rules = list + 1, .rules_count = COUNT - 1}));
     WAIT_FOR((err = call_echo(peer)) == HT_EDENIED || err == HT_OK);
     CHECK_ERR(err, HT_EDENIED);
+    ht_node_free(peer);
+
+    /* No rule holds for a peer that is dialled by the cookie alone. */
+    config = node_config("p19", HT_ENCRYPT_COOKIE, &log_);
+    peer = node_start(&config);
+    CHECK_OK(
+        ht_connect_wait(hub, node_address(peer, address),
+                        &(ht_connect_opts){.encryption = HT_ENCRYPT_COOKIE}));
+    log_expect(&log_, "HT-NODE-UNRESTRICTED", "p19@localhost");
     ht_node_free(peer);
     ht_node_free(hub);
     remove_files(&files);
