@@ -77,7 +77,7 @@ setup-all:
 
 # The ignored tests mostly build other programs.  busy_actor needs commands that end quickly, and writing the counts takes long.
 COVERED ?= -m "not release" tests examples --deselect=tests/system/scenarios.py::busy_actor \
-           $(addprefix --ignore=tests/,compat browser interop system/cmake_scenarios.py system/manual_scenarios.py system/test_lint.sh)
+           $(addprefix --ignore=tests/,compat browser interop threads system/cmake_scenarios.py system/manual_scenarios.py system/test_lint.sh)
 # Threads would lose counts without atomic updates, and gcov would then report lines that have never run.
 coverage: ## tests: the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
 	$(Q)scripts/setup --coverage

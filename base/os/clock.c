@@ -20,10 +20,11 @@ static _Thread_local struct {
 
 /* The processor's time stamp counter, which runs at 1 GHz or more, only tells
  * whether the last reading is recent.  So it needs no calibration, and if it
- * jumps, the clock is simply read again. */
+ * jumps, the clock is simply read again.  The thread sanitizer's build does
+ * without it, because tests/threads runs that build on a simulated clock. */
 static bool is_stale(void)
 {
-#if defined(__x86_64__)
+#if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)
     uint64_t ticks = __builtin_ia32_rdtsc();
 
     if (ticks - recent.ticks < RECENT_TICKS) {

@@ -55,6 +55,8 @@ def goals(config: pytest.Config) -> list[str]:
     paths = [(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args]
     if all(path.suffix == ".c" and path.name.startswith("test_") and path.is_file() for path in paths):
         return [f"{build_name()}/{path.relative_to(ROOT).with_suffix('')}" for path in paths]
+    if all(path.is_relative_to(ROOT / "tests/threads") for path in paths):
+        return [f"{build_name()}/flags"]  # They build their own programs.
     return ["tests", *(goal for path, goal in FURTHER_GOALS.items() if ROOT / path in paths)]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The options --changed and --count, and the way in which tests are shared among xdist's workers."""
+"""The options --changed, --count and --seed, and the way in which tests are shared among xdist's workers."""
 import inspect
 import re
 
@@ -18,6 +18,7 @@ def plain_id(nodeid: str) -> str:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--count", type=int, default=1, help="run each test so many times")
+    parser.addoption("--seed", type=int, help="play the scenes of tests/threads with this seed only, and show their traces")
     parser.addoption("--changed", nargs="?", const="", metavar="COMMIT",
                      help="choose the tests whose own text has changed since COMMIT; the default is the upstream branch")
 

@@ -50,6 +50,8 @@ STAGES = {
     "tests/storage/test_postgres*": "ci",
     "tests/view/test_metrics_text.c::test_promtool_takes_them": "ci",
     "tests/raft/test_failed_calls.c::*": "ci",
+    "tests/threads/*::test_fresh_seeds*": "release",
+    "tests/threads/*": "ci",
     "tests/erlang/*": "ci",
     "tests/browser/run.sh::one_page": "ci",
     "tests/browser/*": "release",
