@@ -120,10 +120,11 @@ struct hti_loop {
     int wake_fd, timer_fd;
     int outer_fd; /* -1 if there is a thread */
     struct hti_io wake_io, timer_io;
-    uint64_t armed_ns;     /* when timer_fd fires; UINT64_MAX: never */
-    uint64_t now_ms;       /* updated after stage 2, and after a sleep */
-    bool was_long;         /* its actors took long in the last round */
-    bool has_spare_slices; /* see hti_conn_take_slices() */
+    uint64_t armed_ns;    /* when timer_fd fires; UINT64_MAX: never */
+    uint64_t now_ms;      /* updated after stage 2, and after a sleep */
+    bool was_long;        /* its actors took long in the last round */
+    uint64_t served_ns;   /* when stage 2 has last ended */
+    unsigned sync_shares; /* see hti_conn_take_slices() */
     bool expects; /* an actor or a task has run since polling last found nothing
                    */
     bool slept;   /* now_ms is from before the sleep */

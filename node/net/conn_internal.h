@@ -150,10 +150,10 @@ static inline size_t hti_conn_share(const struct hti_conn *conn, size_t most)
  * first link then gets more, or many new links would make the round long. */
 static inline unsigned hti_conn_take_slices(struct hti_conn *conn)
 {
-    bool has_spare = conn->loop->has_spare_slices;
+    unsigned more = conn->loop->sync_shares;
 
-    conn->loop->has_spare_slices = false;
-    return has_spare ? 16 : 1;
+    conn->loop->sync_shares = 0;
+    return 1 + more;
 }
 
 #endif /* HTI_NODE_NET_CONN_INTERNAL_H */
