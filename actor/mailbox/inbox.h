@@ -111,6 +111,8 @@ struct hti_inbox {
         uint64_t seen_ns;    /* when a target was last known to be full */
     } jam;
 
+    uint64_t resumed; /* how many waits have ended: see run/poll.c */
+
     /* The callback that runs or waits. */
     struct hti_item *item;   /* that it handles; NULL: it is init */
     const char *item_name;   /* hti_item_name() */

@@ -1,23 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* poll.c - notes the items that wait at the start of a poll, and runs the
- * rounds that finish them (poll.h). */
+/* poll.c - notes the items that wait at the start of a poll, and finds out
+ * whether they are finished (poll.h). */
 #include "actor/run/poll.h"
 
 #include <stdlib.h>
 
 #include "actor/mailbox/inbox.h"
-#include "actor/run/turn.h"
-#include "actor/sched/run_queue.h"
 #include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 
 /* A poll looks at no more actors than this, and at no more items. */
 #define LOOKS_MAX 16384
 
-/* An actor has finished its backlog when ht_actor.handled has reached this. */
+/* An actor has finished its backlog when it has handled that many items, or
+ * has ended that many waits.  Without the waits, a callback that yields in a
+ * loop would never reach its goal. */
 struct hti_goal {
-    uint64_t pid, handled;
+    uint64_t pid, handled, resumed;
 };
+
+static uint64_t resumed_of(const ht_actor *a)
+{
+    return a->has_inbox ? hti_inbox_of(a)->resumed : 0;
+}
 
 /* A pool's messages count as the pool's backlog until its workers have finished
  * them.  So this returns the pool for a worker, and otherwise the actor. */
@@ -47,15 +52,17 @@ static void note(struct hti_poll *p, ht_actor *a, unsigned *looks)
         hti_inbox_leave(in);
     }
     /* A callback that has waited goes on without an item. */
+    count = count > 0 ? count : a->has_inbox;
     if (a->index < p->goals_count) {
-        p->goals[a->index] = (struct hti_goal){
-            a->self_pid, a->handled + (count > 0 ? count : a->has_inbox)};
+        p->goals[a->index] = (struct hti_goal){a->self_pid, a->handled + count,
+                                               resumed_of(a) + count};
     }
 }
 
 /* Without memory no actor gets a goal, so the poll has only its first round. */
-static void note_all(struct hti_sched *s, struct hti_poll *p)
+void hti_poll_note_backlog(struct hti_sched *s)
 {
+    struct hti_poll *p = &s->poll;
     const struct hti_run_queue *lists[] = {&s->urgent, &s->staying, &s->quick,
                                            &s->busy};
     uint32_t slots = s->node->slots_count + 1;
@@ -79,68 +86,31 @@ static void note_all(struct hti_sched *s, struct hti_poll *p)
         }
     }
     hti_spin_unlock(&s->lock);
+    p->phase = HTI_POLL_CATCHES_UP;
+    /* The first actor must not count as slow for the time of the counting. */
+    hti_thread.round.timed_ns = hti_now(s->node);
 }
 
-/* Returns how many items of its backlog the actor has not handled yet. */
-static unsigned left_of(const struct hti_poll *p, const ht_actor *a)
+static bool is_behind(const struct hti_poll *p, const ht_actor *a)
 {
     const struct hti_goal *goal =
         a->index < p->goals_count ? &p->goals[a->index] : NULL;
 
     return goal != NULL && goal->pid == a->self_pid &&
-                   goal->handled > a->handled
-               ? (unsigned)(goal->handled - a->handled)
-               : 0;
+           goal->handled > a->handled && goal->resumed > resumed_of(a);
 }
 
-/* A step that takes no item counts too.  Otherwise a callback that yields in a
- * loop would never reach its goal. */
-static unsigned
-run_towards_goal(struct hti_sched *s, ht_actor *a, unsigned left)
+static bool any_is_behind(const struct hti_poll *p,
+                          const struct hti_run_queue *list)
 {
-    uint64_t before = a->handled;
-    unsigned n = hti_run_actor(s, a, left);
-
-    if (n > 0 && left_of(&s->poll, a) == left) {
-        s->poll.goals[a->index].handled = before + left - n;
-    }
-    return n;
-}
-
-static unsigned catch_up(struct hti_sched *s, struct hti_poll *p)
-{
-    struct hti_run_queue passed = STAILQ_HEAD_INITIALIZER(passed);
-    unsigned handled = 0;
     ht_actor *a;
 
-    while (!hti_thread.round_ends && (a = hti_queue_pop(s, true)) != NULL) {
-        if (left_of(p, a) > 0) {
-            handled += run_towards_goal(s, a, left_of(p, a));
-        } else if (p->is_uncounted || left_of(p, owner_of(a)) > 0) {
-            handled += hti_run_actor(s, a, HTI_SLICE_ITEMS);
-        } else {
-            STAILQ_INSERT_TAIL(&passed, a, run_entry);
+    STAILQ_FOREACH (a, list, run_entry) {
+        if (p->is_uncounted || is_behind(p, a) || is_behind(p, owner_of(a))) {
+            return true;
         }
     }
-    p->phase = s->queued != 0 ? HTI_POLL_CATCHES_UP : HTI_POLL_NONE;
-    while ((a = STAILQ_FIRST(&passed)) != NULL) {
-        STAILQ_REMOVE_HEAD(&passed, run_entry);
-        hti_schedule_anywhere(a, hti_place_at_end(a));
-    }
-    hti_thread.last_items = 0;
-    return handled;
-}
-
-unsigned hti_poll_run(struct hti_sched *s, unsigned budget)
-{
-    if (s->poll.phase == HTI_POLL_CATCHES_UP) {
-        return catch_up(s, &s->poll);
-    }
-    note_all(s, &s->poll);
-    s->poll.phase = HTI_POLL_CATCHES_UP;
-    /* The first actor must not count as slow for the time of the counting. */
-    hti_thread.round.timed_ns = hti_now(s->node);
-    return hti_run_actors(s, budget);
+    return false;
 }
 
 void hti_poll_track(ht_node *node, bool on)
@@ -150,6 +120,16 @@ void hti_poll_track(ht_node *node, bool on)
 
 bool hti_poll_has_backlog(const ht_node *node)
 {
-    return node->scheds->poll.phase == HTI_POLL_CATCHES_UP &&
-           node->scheds->queued != 0;
+    struct hti_sched *s = node->scheds;
+    const struct hti_poll *p = &s->poll;
+    bool has;
+
+    if (p->phase != HTI_POLL_CATCHES_UP) {
+        return false;
+    }
+    hti_spin_lock(&s->lock);
+    has = any_is_behind(p, &s->busy) || any_is_behind(p, &s->staying) ||
+          any_is_behind(p, &s->urgent) || any_is_behind(p, &s->quick);
+    hti_spin_unlock(&s->lock);
+    return has;
 }

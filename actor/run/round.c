@@ -45,8 +45,10 @@ static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
     unsigned handled;
 
     hti_round_begin(s, now_ns);
-    handled = s->poll.phase == HTI_POLL_NONE ? hti_run_actors(s, budget)
-                                             : hti_poll_run(s, budget);
+    if (s->poll.phase == HTI_POLL_BEGINS) {
+        hti_poll_note_backlog(s);
+    }
+    handled = hti_run_actors(s, budget);
     if (hti_thread.last_items != 0) {
         hti_thread.round_ends = false;
         handled += hti_run_actors(s, hti_thread.last_items);

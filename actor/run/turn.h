@@ -11,10 +11,6 @@
 /* Gives turns to the actors in the scheduler's run queue, until they have
  * handled about budget items.  Returns how many items they have handled. */
 unsigned hti_run_actors(struct hti_sched *sched, unsigned budget);
-/* Gives a slice of at most limit items to an actor that has left the
- * scheduler's run queue.  Returns how many it has handled. */
-unsigned
-hti_run_actor(struct hti_sched *sched, ht_actor *actor, unsigned limit);
 /* Gives up the slot after a slice.  It becomes IDLE, or returns to a run queue
  * if it has more to do.  (run) */
 void hti_actor_let_go(ht_actor *actor);

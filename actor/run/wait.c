@@ -161,6 +161,7 @@ bool hti_wait_poll(ht_actor *a)
     if (wait->timer != NULL) {
         hti_timer_stop(a, wait->timer);
     }
+    in->resumed++;
     in->cancelled |= in->result == HT_ECANCELLED;
     hti_spin_lock(&in->lock);
     atomic_store_explicit(&in->wait, NULL, memory_order_relaxed);

@@ -209,12 +209,11 @@ static ht_actor *shift(struct hti_sched *s, bool has_credit, bool *ret_passes)
     return a;
 }
 
-HTI_FLAT HTI_RARE ht_actor *hti_queue_pop_unusual(struct hti_sched *s,
-                                                  bool in_order)
+HTI_FLAT HTI_RARE ht_actor *hti_queue_pop_unusual(struct hti_sched *s)
 {
     do {
         bool passes;
-        ht_actor *a = shift(s, !in_order && s->share.credit_ns > 0, &passes);
+        ht_actor *a = shift(s, s->share.credit_ns > 0, &passes);
 
         if (may_run(s, a)) {
             hti_spin_unlock(&s->lock);

@@ -12,13 +12,14 @@
 
 static struct host host;
 static ht_node *node;
-static unsigned jobs, repeats;
+static unsigned jobs, repeats, repeats_at_last_job;
 
 static ht_err on_timer(ht_actor *self, const ht_event *event)
 {
     (void)self, (void)event;
     host.now_ns += JOB_NS;
     jobs++;
+    repeats_at_last_job = repeats;
     return HT_OK;
 }
 
@@ -53,17 +54,26 @@ static ht_ref start(ht_actor_spec spec, unsigned messages)
     return ref;
 }
 
-/* Polls once, beside two actors that always have work. */
+static void poll_once(void)
+{
+    unsigned rounds = 0;
+
+    hti_poll_track(node, true);
+    do {
+        (void)hti_sched_round(node, 0, 4096);
+        CHECK(++rounds < 1000);
+    } while (hti_poll_has_backlog(node));
+    hti_poll_track(node, false);
+}
+
+/* Polls once, beside two actors that always have work.  They get their turns
+ * while the backlog lasts, and then only the rest of that round. */
 static void check_poll(unsigned want)
 {
     start((ht_actor_spec){.behavior = &repeater}, 1);
     start((ht_actor_spec){.behavior = &repeater, .waits = true}, 1);
-    hti_poll_track(node, true);
-    do {
-        (void)hti_sched_round(node, 0, 4096);
-        CHECK(repeats <= ROUND_JOBS + HTI_STRIDE_MAX);
-    } while (hti_poll_has_backlog(node));
-    hti_poll_track(node, false);
+    poll_once();
+    CHECK(repeats - repeats_at_last_job <= ROUND_JOBS + HTI_STRIDE_MAX);
     assert_int_equal(jobs, want);
     CHECK(repeats >= 2);
 }
@@ -71,7 +81,7 @@ static void check_poll(unsigned want)
 static int setup(void **state)
 {
     (void)state;
-    jobs = repeats = 0;
+    jobs = repeats = repeats_at_last_job = 0;
     node = host_new(&host);
     return 0;
 }
@@ -96,6 +106,32 @@ TEST(test_long_mailboxes)
     start((ht_actor_spec){.behavior = &worker, .when_full = HT_DROP_OLDEST},
           JOBS);
     check_poll(3 * JOBS);
+}
+
+TEST(test_a_message_behind_an_endless_callback_is_no_backlog)
+{
+    start((ht_actor_spec){.behavior = &repeater, .waits = true}, 2);
+    check_poll(0);
+}
+
+static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    host.now_ns += 2 * HTI_SLICE_NS;
+    CHECK_OK(ht_cast(node, *(ht_ref *)ht_state(self), "", NULL, 0));
+    return HT_OK;
+}
+
+TEST(test_the_next_stage_runs_although_it_had_no_backlog)
+{
+    static const ht_behavior first_stage = {.handle = pass_on};
+    ht_ref next = start(
+        (ht_actor_spec){.behavior = &worker, .mailbox_messages_max = 16}, 0);
+
+    start((ht_actor_spec){.behavior = &first_stage, .arg = &next}, JOBS);
+    poll_once();
+    poll_once();
+    assert_int_equal(jobs, JOBS);
 }
 
 TEST(test_many_actors)

@@ -2,7 +2,6 @@
 /* Turns and rounds are limited by time, and schedulers share their actors where
  * that pays.  The test turns two schedulers itself, and each callback says how
  * long it has taken. */
-#include "actor/run/poll.h"
 #include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 #include "tests/lib/check.h"
@@ -275,18 +274,6 @@ TEST(test_a_collector_that_may_wait_keeps_up)
 TEST(test_a_collector_keeps_up_with_many_long_jobs)
 {
     collector_keeps_up(CROWD, 10000000, false);
-}
-
-TEST(test_a_turn_goes_on_while_a_poll_catches_up)
-{
-    start(&one, (struct worker){.ns = JOB_NS});
-    start(&two, (struct worker){.ns = JOB_NS});
-    tell(&one, 16);
-    tell(&two, 1);
-    hti_poll_track(node, true);
-    run_until(&two, 1);
-    hti_poll_track(node, false);
-    assert_int_equal(one.handled, 16);
 }
 
 TEST(test_a_quick_collector_handles_more_than_a_slice_of_messages)
