@@ -11,28 +11,26 @@
  * slow siblings do not cost thousands of quick ones their order. */
 #define MEASURED_SHARE 8
 
-/* Counts a step.  Returns the milliseconds that a step takes if that completes
- * a measurement, and otherwise 0.  One slow sibling says little about the
- * others, so the slowest step counts only if two such steps would not fit. */
-static double
+/* Counts a step, and sets each_ms if that completes a measurement.  One slow
+ * sibling says little about the others, so the slowest step counts only if two
+ * such steps would not fit. */
+static void
 measure(struct hti_stop_pace *pace, uint64_t took_ms, uint64_t left_ms)
 {
     uint64_t usual_ms;
-    double each_ms;
 
     pace->steps++;
     pace->total_ms += took_ms;
     pace->slowest_ms = MAX(pace->slowest_ms, took_ms);
     usual_ms = pace->total_ms - pace->slowest_ms;
     if (2 * took_ms > left_ms) {
-        each_ms = (double)pace->total_ms / (double)pace->steps;
+        pace->each_ms = (double)pace->total_ms / (double)pace->steps;
     } else if (usual_ms > left_ms / MEASURED_SHARE) {
-        each_ms = (double)usual_ms / (double)(pace->steps - 1);
+        pace->each_ms = (double)usual_ms / (double)(pace->steps - 1);
     } else {
-        return 0;
+        return;
     }
     pace->steps = pace->total_ms = pace->slowest_ms = 0;
-    return each_ms;
 }
 
 /* Returns the size of batch with which the oldest and its younger siblings end
@@ -58,11 +56,19 @@ hti_stop_pace_next(struct hti_stop_pace *pace, ht_node *node, size_t left)
     uint64_t left_ms = by_ms > now_ms ? by_ms - now_ms : 0;
     size_t batch = 1;
 
+    pace->whole_ms = MAX(pace->whole_ms, left_ms);
     if (pace->batch != 0 && by_ms != 0 && left > 1) {
-        double each_ms = measure(pace, now_ms - pace->step_ms, left_ms);
+        uint64_t took_ms = now_ms - pace->step_ms;
 
-        batch =
-            batch_for(MIN(pace->batch, left - 1), left - 1, each_ms, left_ms);
+        measure(pace, took_ms, left_ms);
+        /* The older siblings may be much quicker than those so far.  So the
+         * order is kept while there is time to find that out, and a quick step
+         * counts for more than an earlier measurement. */
+        if (pace->batch > 1 || 2 * left_ms <= pace->whole_ms ||
+            2 * took_ms > left_ms) {
+            batch = batch_for(MIN(pace->batch, left - 1), left - 1,
+                              MIN(pace->each_ms, (double)took_ms), left_ms);
+        }
     }
     if (batch > 1 && !atomic_exchange(&node->has_told_hurry, true)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-SUPERVISOR-HURRY",

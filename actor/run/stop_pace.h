@@ -3,8 +3,10 @@
  *
  * Siblings stop one after the other, from the youngest to the oldest, so their
  * times add up.  If the node has a deadline (hti_rt_stop_by()), and the rest
- * would miss it at the measured pace, they stop in batches instead.  The oldest
- * still stops alone and last, since the others are most likely to need it.
+ * would miss it at the measured pace, they stop in batches instead.  That
+ * begins once half of their time has gone, or two more steps would not fit. The
+ * oldest still stops alone and last, since the others are most likely to need
+ * it.
  *
  * Thread: that of the actor which stops the siblings. */
 #ifndef HTI_ACTOR_RUN_STOP_PACE_H
@@ -14,8 +16,10 @@
 
 /* Begins as all zero.  A step is the stop of one sibling, or of one batch. */
 struct hti_stop_pace {
-    size_t batch;     /* 0: no step has begun */
-    uint64_t step_ms; /* when the latest step began */
+    size_t batch;      /* 0: no step has begun */
+    uint64_t step_ms;  /* when the latest step began */
+    uint64_t whole_ms; /* the time that the siblings had at first */
+    double each_ms;    /* the result of the latest measurement */
     /* These describe the steps of the present measurement. */
     uint64_t steps, total_ms, slowest_ms;
 };

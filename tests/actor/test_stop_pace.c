@@ -196,6 +196,20 @@ TEST(test_a_few_slow_children_do_not_set_the_pace)
     stops(flat_tree(), DRAIN_MS, IN_ORDER);
 }
 
+TEST(test_slow_listeners_do_not_cost_quick_sessions_their_order)
+{
+    plan(40, TICK_MS);
+    plan(5, 1000);
+    stops(flat_tree(), DRAIN_MS, IN_ORDER);
+}
+
+TEST(test_slow_listeners_may_take_nearly_half_of_the_time)
+{
+    plan(100, TICK_MS);
+    plan(11, 1000);
+    stops(flat_tree(), DRAIN_MS, IN_ORDER);
+}
+
 TEST(test_a_stop_without_a_deadline_keeps_its_order)
 {
     plan(40, 1000);
@@ -228,6 +242,19 @@ TEST(test_branches_that_fit_only_one_by_one_end_in_time)
 TEST(test_very_slow_children_end_in_time)
 {
     plan(5, 10000);
+    stops(flat_tree(), DRAIN_MS, IN_BATCHES);
+}
+
+TEST(test_a_quick_child_does_not_hide_very_slow_ones)
+{
+    plan(5, 10000);
+    plan(1, TICK_MS);
+    stops(flat_tree(), DRAIN_MS, IN_BATCHES);
+}
+
+TEST(test_the_pace_of_the_first_half_counts_in_the_second)
+{
+    plan(10, 5000);
     stops(flat_tree(), DRAIN_MS, IN_BATCHES);
 }
 
