@@ -25,11 +25,29 @@ static void on_ready(struct hti_io *io, int events);
 
 /* ---- asked by other threads --------------------------------------------- */
 
-static void ask(struct hti_conn *conn, unsigned what)
+/* Returns whether this call has set the bit.  The connection may be gone
+ * afterwards. */
+static bool ask(struct hti_conn *conn, unsigned what)
 {
-    if (atomic_fetch_or_explicit(&conn->asked, what, memory_order_acq_rel) ==
-        0) {
+    unsigned before =
+        atomic_fetch_or_explicit(&conn->asked, what, memory_order_acq_rel);
+
+    if (before == 0) {
         hti_loop_post(conn->loop, &conn->task);
+    }
+    return (before & what) == 0;
+}
+
+/* on_task() takes one off the count for the bit, so only the thread that sets
+ * the bit may leave its count.  It counts first, because a drain must never see
+ * too few. */
+static void ask_to_write(struct hti_conn *conn)
+{
+    struct hti_server *server = conn->server;
+
+    atomic_fetch_add(&server->unsent, 1);
+    if (!ask(conn, HTI_CONN_WAKE)) {
+        atomic_fetch_sub(&server->unsent, 1);
     }
 }
 
@@ -39,8 +57,7 @@ static void link_wake(void *arg)
     struct hti_sched_thread *held = hti_sched_hold();
 
     if (!hti_loop_is_current(conn->loop)) {
-        atomic_fetch_add(&conn->server->unsent, 1);
-        ask(conn, HTI_CONN_WAKE);
+        ask_to_write(conn);
     } else if (conn->state != HTI_CONN_CLOSED) {
         /* Else we are called from inside hti_link_conn_closed(). */
         atomic_fetch_add(&conn->server->unsent, !conn->awake);
