@@ -65,6 +65,7 @@ static void identity_init(struct hti_cluster *c)
     hti_rt_random(c->node, c->identity.ticket_key, HTI_TICKET_BYTES);
     c->identity.frame_max = c->config.frame_max;
     c->identity.message_max = c->config.message_max;
+    c->identity.system_max = HTI_FRAME_BYTES_MAX;
     c->identity.peers_max = HTI_PEERS_USUAL;
 }
 

@@ -54,6 +54,8 @@ void hti_local_hello_init(struct hti_local_hello *local,
     hello->frame_max = s->frame_max;
     hello->has_message_max = true;
     hello->message_max = s->message_max;
+    hello->has_system_max = self->system_max > s->message_max;
+    hello->system_max = self->system_max;
     if (self->zone != NULL) {
         hello->has_zone = true;
         hello->zone = hti_pb_bytes(self->zone, strlen(self->zone));
@@ -172,6 +174,8 @@ static ht_err take_hello(struct hti_session *s, const Hardtack__Wire__Hello *m)
     peer->frame_max =
         m->frame_max != 0 ? m->frame_max : (uint64_t)HTI_FRAME_BYTES_MAX;
     peer->message_max = m->message_max != 0 ? m->message_max : peer->frame_max;
+    peer->system_max =
+        m->system_max > peer->message_max ? m->system_max : peer->message_max;
     memcpy(peer->instance, m->instance.data, HTI_INSTANCE_BYTES);
     return take_text(s, "zone", &m->zone, peer->zone);
 }

@@ -7,7 +7,7 @@
  * different messages may be interleaved.  The first fragment gives the total
  * size.  Only an authenticated peer gets here.  These limits apply:
  *
- * - One message may have as many bytes as the setting message_max says.
+ * - One message may have as many bytes as message_max or system_max says.
  * - All unfinished messages together may have twice as many bytes.
  * - At most HTI_LANES_MAX messages may be unfinished.
  *
@@ -82,6 +82,12 @@ static uint64_t announced_bytes(const struct hti_reassembly *r)
     return bytes;
 }
 
+static uint64_t total_max(const struct hti_session *s)
+{
+    return s->self->system_max > s->message_max ? s->self->system_max
+                                                : s->message_max;
+}
+
 /* Makes room for at least need bytes of the total. */
 static bool
 lane_reserve(const struct hti_session *s, struct lane *lane, size_t need)
@@ -96,7 +102,7 @@ lane_reserve(const struct hti_session *s, struct lane *lane, size_t need)
         cap *= 2;
     }
     if (cap > lane->total ||
-        announced_bytes(s->reassembly) <= 2 * s->message_max) {
+        announced_bytes(s->reassembly) <= 2 * total_max(s)) {
         cap = (size_t)lane->total;
     }
     bigger = hti_buf_new(cap);
@@ -123,11 +129,11 @@ static ht_err start_lane(struct hti_session *s,
                                 "lane %" PRIu32 " began a message inside one",
                                 f->lane);
     }
-    if (f->total > s->message_max) {
+    if (f->total > total_max(s)) {
         return hti_session_fail(s, HT_ETOOBIG,
                                 "message of %" PRIu64
                                 " bytes is over the limit of %" PRIu64,
-                                f->total, s->message_max);
+                                f->total, total_max(s));
     }
     if (f->total == 0) {
         return hti_session_fail(s, HT_EPROTO,
@@ -154,10 +160,10 @@ static ht_err add_piece(struct hti_session *s, struct lane *lane, ht_bytes data)
                                 " are missing",
                                 data.len, lane->total - lane->have);
     }
-    if (r->held + data.len > 2 * s->message_max) {
+    if (r->held + data.len > 2 * total_max(s)) {
         return hti_session_fail(s, HT_ETOOBIG,
                                 "over %" PRIu64 " bytes of unfinished messages",
-                                2 * s->message_max);
+                                2 * total_max(s));
     }
     if (!lane_reserve(s, lane, lane->have + data.len)) {
         return hti_session_fail(s, HT_ENOMEM,

@@ -92,6 +92,9 @@ struct hti_identity {
     uint64_t lacks;             /* capabilities that it does not announce */
     uint64_t frame_max;
     uint64_t message_max;
+    /* A message in fragments may have this size even if message_max is smaller,
+     * because the store and the entities need it. */
+    uint64_t system_max;
     unsigned peers_max; /* the limit that a refusal with HT_EBUSY names */
     uint8_t ticket_key[HTI_TICKET_BYTES]; /* random; see struct hti_resume */
 };
@@ -124,6 +127,7 @@ struct hti_hello {
     uint32_t flags;
     uint64_t frame_max; /* HTI_FRAME_BYTES_MAX for a ractor node */
     uint64_t message_max;
+    uint64_t system_max; /* at least message_max; see struct hti_identity */
     char zone[HTI_NAME_BYTES_MAX + 1];
     /* The role that belongs to the cookie which the peer has proved, or "" for
      * the cluster's main cookie.  It does not come from the Hello. */

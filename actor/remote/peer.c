@@ -11,6 +11,7 @@
 #include "actor/registry/rights.h"
 #include "actor/run/adjust.h"
 #include "actor/state/slot.h"
+#include "base/data/bytes.h"
 
 /* ---- signals ------------------------------------------------------------ */
 
@@ -186,4 +187,26 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err)
     batch = hti_relations_lock(node, &why);
     hti_relations_sever_node(&batch, peer);
     hti_relations_unlock(&batch);
+}
+
+/* ---- whose message it is ------------------------------------------------ */
+
+/* The flag of a system actor does not tell, because web clients and the threads
+ * of Python send through such actors too. */
+bool hti_rt_is_system_message(ht_node *node, const struct hti_view *view)
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    return hti_bytes_begin(view->to_name, HTI_SYSTEM_PREFIX) ||
+           hti_begins(hti_directory_name(node->directory, view->from, name),
+                      HTI_SYSTEM_PREFIX);
+}
+
+bool hti_rt_is_system_answer(const ht_node *node)
+{
+    const ht_actor *self = hti_caller(node);
+
+    return self != NULL &&
+           (self->flags & (HTI_ACTOR_SYSTEM | HTI_ACTOR_PROXY)) ==
+               HTI_ACTOR_SYSTEM;
 }

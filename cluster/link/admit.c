@@ -15,6 +15,7 @@
  * connection as soon as it is authenticated. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
@@ -454,23 +455,21 @@ static void set_limits(struct hti_link *link, const struct hti_hello *hello)
 {
     const uint32_t usual = HTI_FRAME_BYTES_MAX;
     uint64_t frame_max = hello->frame_max != 0 ? hello->frame_max : usual;
-    uint64_t message_max = hello->message_max;
+    uint64_t total_max = hello->system_max;
     uint64_t whole_max = UINT64_MAX;
 
     link->payload_max = frame_max;
     if (!hello->hardtack || (hello->capabilities & HTI_CAP_FRAGMENTS) == 0) {
         return;
     }
-    if (frame_max >= HTI_FRAGMENT_BYTES + HTI_FRAGMENT_HEAD_MAX &&
-        message_max > frame_max) {
-        link->payload_max = message_max;
-        whole_max = frame_max < HTI_WHOLE_BYTES ? frame_max : HTI_WHOLE_BYTES;
+    if (total_max >= frame_max) {
+        link->payload_max = total_max;
+        whole_max = MIN(frame_max, HTI_WHOLE_BYTES);
     }
-    /* The peer stores at most twice its message limit of unfinished
-     * messages. */
+    /* The peer stores at most twice that limit of unfinished messages. */
     hti_outbox_fragment(link->outbox, whole_max,
-                        message_max <= UINT64_MAX / 2 ? 2 * message_max
-                                                      : UINT64_MAX);
+                        2 * MIN(total_max, UINT64_MAX / 2));
+    hti_outbox_limit_frames(link->outbox, frame_max);
 }
 
 static ht_err attach(struct hti_cluster *c,
@@ -525,6 +524,9 @@ static ht_err attach(struct hti_cluster *c,
         hti_erl_attach(link, hello);
         link->erl->has_namesake = is_back;
     }
+    link->message_max = hello->hardtack
+                            ? MIN(hello->message_max, link->payload_max)
+                            : link->payload_max;
     route.outbox = hti_outbox_ref(link->outbox);
     route.payload_max = link->payload_max;
     hti_slots_set_route(slot, link, &route);

@@ -126,6 +126,8 @@ void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame);
 void hti_outbox_fragment(struct hti_outbox *outbox,
                          uint64_t whole_max,
                          uint64_t unfinished_max);
+/* Makes the fragments small enough for a peer with that limit of frames. */
+void hti_outbox_limit_frames(struct hti_outbox *outbox, uint64_t frame_max);
 /* Turns on fragmentation in the format of Erlang's protocol. */
 void hti_outbox_fragment_erlang(struct hti_outbox *outbox);
 /* From now on each frame gets the head of hti_delimited_head(). */

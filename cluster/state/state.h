@@ -279,6 +279,7 @@ struct hti_link {
     /* Set when it is attached. */
     uint64_t handle;
     uint64_t payload_max;
+    uint64_t message_max;  /* of the program's messages; at most payload_max */
     uint64_t capabilities; /* of the peer */
     bool hardtack, hidden, in_zone;
     bool has_role;        /* the peer proved a role's cookie only */

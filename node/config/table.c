@@ -376,8 +376,8 @@ static const ht_setting limits[] = {
      .standard = 64 * MIB,
      .min = HTI_HANDSHAKE_BYTES_MAX,
      .max = GIB,
-     .help =
-         "The largest message.  Large messages are sent in several frames."},
+     .help = "The largest message of a program that peers may send to this "
+             "node.  Large messages are sent in several frames."},
     {HTI_END_OF_OWN_SECTION},
 };
 
