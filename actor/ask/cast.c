@@ -64,7 +64,6 @@ static ht_err pause_for(ht_node *node,
 static ht_ref refuser_of(ht_node *node, const struct hti_view *view)
 {
     ht_ref ref = {view->node, view->to};
-    const ht_actor *a;
 
     if (!hti_is_local(node, ref)) {
         if (ref.pid == 0 && view->to_name.data != NULL) {
@@ -72,8 +71,7 @@ static ht_ref refuser_of(ht_node *node, const struct hti_view *view)
         }
         return ref;
     }
-    a = hti_actor_find(node, ref.pid);
-    if (a == NULL || (atomic_load(&a->control) & HTI_CONTROL_DRAIN) != 0) {
+    if (hti_actor_find_unless(node, ref.pid, HTI_CONTROL_DRAIN) == NULL) {
         ref.pid = hti_successor_of(node, ref.pid, view->to_name);
     }
     return ref;

@@ -91,11 +91,11 @@ static inline ht_err admit(ht_node *node,
     if (a == NULL) {
         return unknown(node, rights, view);
     }
-    /* If the actor has just ended, this may check the flags of the next actor
-     * in its slot.  That does no harm, since no actor gets a message for the
-     * old pid. */
+    /* If the actor has just ended, its flags are cleared or are those of the
+     * slot's next actor.  So a denial counts only if it still lives. */
     if (!may_send(node, rights, view, pid, a, is_entity)) {
-        return HT_EDENIED;
+        return hti_actor_is_still(a, pid) ? HT_EDENIED
+                                          : unknown(node, rights, view);
     }
     *ret_actor = a;
     *ret_pid = pid;

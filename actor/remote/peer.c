@@ -102,12 +102,13 @@ static ht_err stop(ht_node *node,
                    const ht_exit *why)
 {
     uint32_t control = hti_control_of(why->kind);
+    bool may = hti_rights_may_stop(node, rights, pid);
 
+    /* An actor that ends meanwhile loses its names, which is no denial. */
     if (hti_actor_find(node, pid) == NULL) {
         return HT_ENOPROC;
     }
-    return hti_rights_may_stop(node, rights, pid)
-               ? hti_actor_control(node, pid, control, why->kind, why->text)
+    return may ? hti_actor_control(node, pid, control, why->kind, why->text)
                : HT_EDENIED;
 }
 

@@ -169,8 +169,9 @@ static ht_err put(ht_node *node, uint64_t pid, ht_msg *msg, bool *ret_full)
     if (a == NULL) {
         return HT_ENOPROC;
     }
-    return hti_is_flooded(a, 1) ? HT_EBUSY
-                                : hti_mailbox_take(a, pid, msg, ret_full);
+    return hti_is_flooded(a, 1) && hti_actor_is_still(a, pid)
+               ? HT_EBUSY
+               : hti_mailbox_take(a, pid, msg, ret_full);
 }
 
 /* These two set *ret_full to the target if it is full. */

@@ -21,8 +21,7 @@ ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg);
  * sends to hti_successor_of() the actor. */
 ht_err
 hti_mailbox_resend(ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg);
-/* Works like hti_mailbox_send() for an actor that was just looked up.  If the
- * actor has ended since, msg is bounced later, and the result is HT_OK. */
+/* Works like hti_mailbox_send() for an actor that was just looked up. */
 ht_err hti_mailbox_put(ht_actor *actor, uint64_t pid, ht_msg *msg);
 /* Works like hti_mailbox_put(), but a full mailbox accepts msg too, and
  * *ret_full is then set. */
@@ -31,7 +30,8 @@ hti_mailbox_take(ht_actor *actor, uint64_t pid, ht_msg *msg, bool *ret_full);
 
 /* Subtracts the charge of an item that was not queued after all. */
 void hti_uncharge(ht_actor *actor, uint64_t charge);
-/* Refuses a charged item because the actor is draining.  Returns HT_ENOPROC. */
+/* Refuses a charged item because the actor is draining or has ended.  Returns
+ * HT_ENOPROC. */
 ht_err hti_turn_away(ht_actor *actor, uint64_t charge);
 /* Handles a charged item that has found the mailbox full: refuses it, drops a
  * message, or queues it anyway. */
@@ -70,7 +70,8 @@ static inline ht_err hti_put(ht_actor *a,
     }
     /* Look after the charge was added: so either the runner of a draining actor
      * sees the charge and goes on, or the message is refused here. */
-    if (HTI_SELDOM(atomic_load(&a->control) & HTI_CONTROL_DRAIN)) {
+    if (HTI_SELDOM((atomic_load(&a->control) & HTI_CONTROL_DRAIN) != 0 ||
+                   !hti_actor_is_still(a, pid))) {
         return hti_turn_away(a, charge);
     }
     if (HTI_SELDOM(hti_fills_half(a, load, bytes))) {

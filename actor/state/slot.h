@@ -56,6 +56,27 @@ static inline ht_actor *hti_actor_find(const ht_node *node, uint64_t pid)
     return a;
 }
 
+/* Returns whether the slot still has this actor.  An end clears the pid before
+ * all other fields, and the next actor of the slot sets them anew.  So whoever
+ * decides by a field without a lock must ask this after reading that field. */
+static inline bool hti_actor_is_still(const ht_actor *a, uint64_t pid)
+{
+    return atomic_load(&a->pid) == pid;
+}
+
+/* Works like hti_actor_find(), but also returns NULL if the actor has one of
+ * these HTI_CONTROL_* bits. */
+static inline ht_actor *
+hti_actor_find_unless(const ht_node *node, uint64_t pid, uint32_t control)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+
+    return a != NULL && (atomic_load(&a->control) & control) == 0 &&
+                   hti_actor_is_still(a, pid)
+               ? a
+               : NULL;
+}
+
 /* Works like hti_actor_find(), and keeps the actor from ending until
  * hti_actor_unlock().  It takes a spinlock, so call no other function
  * meanwhile that may block. */

@@ -274,7 +274,8 @@ static ht_err put(ht_node *node,
     if (a == NULL) {
         return HT_ENOPROC;
     }
-    if (hti_is_flooded(a, allowances_of(record))) {
+    if (hti_is_flooded(a, allowances_of(record)) &&
+        hti_actor_is_still(a, pid)) {
         hti_count_dropped(a);
         return HT_EOVERLOAD;
     }
@@ -318,8 +319,8 @@ static bool has_room(ht_node *node, ht_ref to)
     if (!hti_is_local(node, to)) {
         return !is_full(node, to);
     }
-    a = hti_actor_find(node, to.pid);
-    if (a == NULL || (a->control & HTI_CONTROL_DRAIN) != 0) {
+    a = hti_actor_find_unless(node, to.pid, HTI_CONTROL_DRAIN);
+    if (a == NULL) {
         a = hti_actor_find(node, hti_successor_of(node, to.pid, (ht_bytes){0}));
     }
     return a == NULL || !hti_is_half_full(a, a->load);
