@@ -18,6 +18,7 @@
 #include "actor/send/message.h"
 #include "actor/send/put.h"
 #include "actor/send/send.h"
+#include "actor/state/invalid.h"
 #include "actor/trace/trace.h"
 
 HTI_FLAT ht_err hti_call_post(ht_node *node,
@@ -284,6 +285,21 @@ static void wait_answer(struct hti_flight *f, uint32_t ms, ht_reply *ret_reply)
     f->reply = (ht_reply){.reason = ""};
 }
 
+/* The line comes before the wait, because the call may have no timeout. */
+static HTI_RARE void
+wait_for_itself(struct hti_flight *f, uint32_t ms, ht_reply *ret_reply)
+{
+    static const char why[] =
+        "an actor waits for a call to itself, which it cannot handle "
+        "meanwhile; call the function, or use a call that does not wait";
+
+    hti_warn_once(f->wait->actor->node, "call", why);
+    wait_answer(f, ms, ret_reply);
+    if (ret_reply->err == HT_ETIMEDOUT) {
+        ret_reply->reason = why;
+    }
+}
+
 ht_err hti_call_wait(ht_node *node,
                      ht_err err,
                      struct hti_view *view,
@@ -311,7 +327,12 @@ ht_err hti_call_wait(ht_node *node,
     ret_reply->err =
         err == HT_OK ? begin(node, wait.actor, view, ms, &what, &f) : err;
     if (ret_reply->err == HT_OK) {
-        wait_answer(f, ms, ret_reply);
+        if (HTI_SELDOM(wait.actor != NULL && view->to == wait.actor->self_pid &&
+                       view->node == node->local_handle)) {
+            wait_for_itself(f, ms, ret_reply);
+        } else {
+            wait_answer(f, ms, ret_reply);
+        }
         hti_flight_end_span(f, ret_reply->err);
         hti_flight_release(f);
     } else if (err == HT_OK) {

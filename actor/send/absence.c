@@ -74,7 +74,7 @@ hti_why_unlinked(ht_node *node, ht_err err, const ht_dest *to)
         peer = name;
     }
     err = remote->last_dial_error(node->remote_arg, peer, last, sizeof(last));
-    if (err == HT_OK) {
+    if (err == HT_OK || err == HT_ENOPROC) {
         return "";
     }
     (void)hti_utf8_format(reason, sizeof(reason),
@@ -93,6 +93,15 @@ static bool expects_company(ht_node *node, const char *name)
            (self == NULL || (self->flags & HTI_ACTOR_SYSTEM) == 0);
 }
 
+static bool dials_nobody(ht_node *node)
+{
+    char last[REASON_SIZE];
+
+    return node->remote->last_dial_error != NULL &&
+           node->remote->last_dial_error(node->remote_arg, NULL, last,
+                                         sizeof(last)) == HT_ENOPROC;
+}
+
 const char *hti_explain_absence(ht_node *node, ht_err err, const ht_dest *to)
 {
     const char *name = to->name != NULL ? to->name : to->group;
@@ -109,7 +118,9 @@ const char *hti_explain_absence(ht_node *node, ht_err err, const ht_dest *to)
     if (!expects_company(node, name) || !is_alone(node)) {
         return why;
     }
-    if (why[0] == '\0') {
+    if (err == HT_ENOPROC && dials_nobody(node)) {
+        why = "the actor has ended or was never started, and " ALONE;
+    } else if (why[0] == '\0') {
         why = ALONE "; ht_connect() and ht_config.peers do not wait for the "
                     "link, but ht_connect_wait() does";
     }

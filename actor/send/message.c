@@ -474,6 +474,14 @@ bool hti_msg_has_ended(ht_actor *a, const ht_msg *copy)
     return true;
 }
 
+static HTI_RARE const char *why_not_opened(const ht_actor *a, ht_err err)
+{
+    if (err == HT_EOVERLOAD && a->answers_open >= HTI_ANSWERS_MAX) {
+        return "the actor has too many calls that it has not answered";
+    }
+    return err == HT_EBUSY ? HTI_OVERLOAD_TEXT : "";
+}
+
 /* hti_msg_open() of a call, without tracing. */
 static inline bool open_call(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
 {
@@ -485,9 +493,9 @@ static inline bool open_call(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
     }
     err = open_in_time(a, msg->call, ret_call);
     if (err != HT_OK) {
-        hti_origin_answer(
-            a->node, &msg->call->origin, err == HT_EBUSY ? HT_EOVERLOAD : err,
-            err == HT_EBUSY ? HTI_OVERLOAD_TEXT : "", (ht_bytes){0});
+        hti_origin_answer(a->node, &msg->call->origin,
+                          err == HT_EBUSY ? HT_EOVERLOAD : err,
+                          why_not_opened(a, err), (ht_bytes){0});
     }
     return err == HT_OK;
 }

@@ -177,9 +177,10 @@ hti_dials_last_error(void *cluster, const char *name, char *buf, size_t len)
     struct hti_cluster *c = cluster;
     const struct hti_dial *dial;
     unsigned best = 0;
-    ht_err err = HT_OK;
+    ht_err err;
 
     pthread_mutex_lock(&c->lock);
+    err = TAILQ_EMPTY(&c->dials) ? HT_ENOPROC : HT_OK;
     TAILQ_FOREACH (dial, &c->dials, entry) {
         const char *peer = hti_dial_peer_name(dial);
         bool matches = name == NULL || strcmp(peer, name) == 0;

@@ -155,6 +155,9 @@ bool hti_tls_is_fed(const struct hti_tls_conn *conn)
 
 #define ALERT(reason)        (SSL_AD_REASON_OFFSET + (reason))
 
+/* These two settings also go into the key that a cookie gives. */
+#define OR_OTHER_KEY ", or has another cluster or fast_kdf"
+
 static const struct {
     int reason; /* OpenSSL's */
     unsigned whose;
@@ -162,7 +165,7 @@ static const struct {
     const char *text;
 } reasons[] = {
     {ALERT(SSL_AD_INTERNAL_ERROR), DIALS_WITH_COOKIE, HT_EAUTH,
-     "peer does not know our cookie"},
+     "peer does not know our cookie" OR_OTHER_KEY},
     {SSL_R_CERTIFICATE_VERIFY_FAILED, DIALS_WITH_COOKIE, HT_EAUTH,
      "peer does not know our cookie, or wants certificates"},
     {ALERT(SSL_AD_ILLEGAL_PARAMETER), DIALS_WITH_COOKIE, HT_EAUTH,
@@ -218,7 +221,7 @@ static ht_err explain(struct hti_tls_conn *conn)
 
     ERR_clear_error();
     if (conn->unknown_cookie) {
-        set_why(conn, "peer has a cookie that we do not know");
+        set_why(conn, "peer has a cookie that we do not know" OR_OTHER_KEY);
         return HT_EAUTH;
     }
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {

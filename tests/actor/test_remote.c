@@ -404,7 +404,8 @@ TEST(test_a_table_at_its_limit_is_not_searched)
     hti_rt_node_down(node, PEER + 1, HT_EIO);
     CHECK_OK(deliver(&b, HTI_ANSWERS_MAX + 1, 1000));
     host_run(&host);
-    TRACER_CHECK(&peer, "reply(65537:HT_EOVERLOAD:) ");
+    TRACER_CHECK(&peer, "reply(65537:HT_EOVERLOAD:the actor has too many calls "
+                        "that it has not answered) ");
     CHECK(links_checked <= 1);
     hti_rt_node_down(node, PEER, HT_EIO);
     host_run(&host);

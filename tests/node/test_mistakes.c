@@ -61,6 +61,48 @@ TEST(test_a_call_without_a_peer)
     assert_string_equal(reply.reason, "");
 }
 
+TEST(test_only_a_node_that_dials_is_told_to_wait_for_the_link)
+{
+    const ht_dest to = {.name = "echo"};
+    int port, silent = raw_listen(&port);
+
+    node = node_start(&config);
+    CHECK_OK(ht_stop_wait(node, echo_spawn(node, &echo), NULL, PATIENCE_MS));
+    CHECK_ERR(ht_ask_wait(node, &to, "Ask", NULL, 0, &reply), HT_ENOPROC);
+    check_text(reply.reason, "has ended");
+    assert_null(strstr(reply.reason, "connect("));
+
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%d", port);
+    CHECK_OK(ht_connect(node, address, NULL));
+    CHECK_ERR(ht_ask_wait(node, &to, "Ask", NULL, 0, &reply), HT_ENOPROC);
+    assert_null(strstr(reply.reason, "has ended"));
+    close(silent);
+}
+
+TEST(test_another_cluster_is_named_as_a_cause)
+{
+    config.cluster = "other";
+    node = node_start(&config);
+    CHECK_ERR(join(), HT_EAUTH);
+    check_text(ht_start_error(), "another cluster or fast_kdf");
+}
+
+static ht_err call_itself(ht_actor *self, void *arg)
+{
+    (void)arg;
+    (void)!ht_call_wait(node, ht_self(self), "Ask", NULL, 0, 10, &reply);
+    return HT_OK;
+}
+
+TEST(test_an_actor_waits_for_itself)
+{
+    node = node_start(&config);
+    CHECK_OK(ht_act_wait(node, call_itself, NULL));
+    CHECK_ERR(reply.err, HT_ETIMEDOUT);
+    check_text(reply.reason, "a call to itself");
+    log_expect(&lines, "HT-INVALID", "a call to itself");
+}
+
 /* No reply is freed here, because many programs free none after an error. */
 TEST(test_a_call_tells_why_the_link_is_missing)
 {

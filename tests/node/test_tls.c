@@ -160,8 +160,11 @@ TEST(test_unknown_cookie)
 
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     end_init(&b, false, COOKIE_BIT, keyring(OTHER_COOKIE, NULL), NULL);
-    refused(&a, &b, HT_EAUTH, "peer does not know our cookie", HT_EAUTH,
-            "peer has a cookie that we do not know");
+    refused(&a, &b, HT_EAUTH,
+            "peer does not know our cookie, or has another cluster or fast_kdf",
+            HT_EAUTH,
+            "peer has a cookie that we do not know, or has another cluster or "
+            "fast_kdf");
 }
 
 /* The binder is the proof: it is the last thing in a ClientHello. */

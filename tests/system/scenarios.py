@@ -821,12 +821,12 @@ def wrong_cookie(scene):
     contains(scene.run("status", "--node", a.address(), "--cookie-file",
                        other, code=1).err, "cookie")
     a.logged("event=HT-CONN-REFUSED peer=127.0.0.1:")
-    contains(a.log(), "text=\"peer has a cookie that we do not know\"")
+    contains(a.log(), "text=\"peer has a cookie that we do not know, or has another cluster or fast_kdf\"")
     c = scene.node("c", "--cookie-file", other)
     contains(c.run("connect", a.address(), "-t", "10s", code=1).err,
              "cannot connect to")
     c.logged("event=HT-NODE-UNREACHABLE address=\"%s\"" % a.address())
-    contains(c.log(), "text=\"peer does not know our cookie\"")
+    contains(c.log(), "text=\"peer does not know our cookie, or has another cluster or fast_kdf\"")
     call_works(a, b)
     call_works(b, a)
     a.sees(b)
