@@ -16,6 +16,7 @@
 #include <hardtack/carry.h>
 #include <hardtack/entity.h>
 #include <hardtack/hardtack.pb-c.h>
+#include <hardtack/layer.h>
 
 #include <cstdio>
 #include <cstdlib>
@@ -114,7 +115,10 @@ template <class Out> class reply
     /** Answers the call with an error. */
     void fail(ht_err code, const std::string &reason = "")
     {
-        ht_fail(take(), code, reason.c_str());
+        /* An empty reply must not fail a cast that happens to be running. */
+        if (call_ != nullptr || std::is_same_v<Out, Hardtack__None>) {
+            ht_fail(take(), code, reason.c_str());
+        }
     }
     /** Sends one message of a stream, and returns what ht_service_more()
      * returns. */
@@ -250,45 +254,15 @@ struct caught {
     bool expected = false;
 };
 
-/* Logs the error of a cast.  A peer can cause it, so at most 20 lines come in a
- * second. */
-inline void
-log_refusal(ht_actor *actor, const caught &e, const char *method) noexcept
-{
-    constexpr unsigned lines_max = 20;
-    static std::mutex mutex;
-    static uint64_t start_ms;
-    static unsigned count;
-    std::unique_lock<std::mutex> lock(mutex);
-    const uint64_t now_ms = ht_now_ms(ht_actor_node(actor));
-    unsigned left_out = 0;
-
-    if (now_ms - start_ms >= 1000) {
-        left_out = count > lines_max ? count - lines_max : 0;
-        start_ms = now_ms;
-        count = 0;
-    }
-    if (++count > lines_max) {
-        return;
-    }
-    lock.unlock();
-    ht_node_log(ht_actor_node(actor), HT_LOG_WARN, "CXX-EXCEPTION",
-                "err=%s text=%s pid=%llu method=%s left_out=%u",
-                ht_errname(e.code), e.text,
-                static_cast<unsigned long long>(ht_self(actor).pid), method,
-                left_out);
-}
-
 /* Makes the current exception the answer to a call, or to a cast. */
-inline void
-answer(ht_actor *actor, ht_call call, const char *method = "") noexcept
+inline void answer(ht_actor *actor, ht_call call) noexcept
 {
     const caught e;
 
     if (call.id != 0) {
         ht_reply_error(actor, call, e.code, e.text);
     } else if (e.expected) {
-        log_refusal(actor, e, method);
+        ht_cast_fail(actor, e.code, e.text, "CXX-EXCEPTION");
     }
     if (!e.expected) {
         ht_actor_fail(actor, e.text);
@@ -324,9 +298,9 @@ template <class... Args> ht_err on_exception(ht_actor *actor, Args...) noexcept
     return report(actor);
 }
 inline ht_err
-on_exception(ht_actor *actor, const ht_msg *msg, ht_call call) noexcept
+on_exception(ht_actor *actor, const ht_msg *, ht_call call) noexcept
 {
-    answer(actor, call, ht_msg_variant(msg));
+    answer(actor, call);
     return HT_OK;
 }
 template <class Service, class In, class Out>

@@ -12,11 +12,16 @@
 #include <string.h>
 
 #include <hardtack.h>
+#include <hardtack/layer.h>
 #include <protobuf-c/protobuf-c.h>
 
 #include "actor/remote/erlang.h"
 #include "actor/run/wait.h"
+#include "actor/runtime.h"
+#include "actor/state/thread.h"
+#include "base/data/bytes.h"
 #include "base/text/term_mark.h"
+#include "base/text/utf8.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/service_codec.h"
 
@@ -37,12 +42,29 @@ ht_call ht_service_call(void *token)
     return call;
 }
 
-void ht_fail(void *token, ht_err code, const char *reason)
+/* Returns the actor that may answer the call on this thread, or NULL. */
+static ht_actor *answering_actor(const void *token)
 {
     ht_actor *self = ht_current();
+    char name[256];
 
-    /* NULL: a cast */
-    if (self != NULL && token != NULL) {
+    if (self == NULL && token != NULL && hti_thread.job_for != NULL) {
+        (void)hti_sched_running(name, sizeof(name));
+        ht_log_mistake_once(hti_thread.job_for->node, "ht_block",
+                            "the reply from a job of the actor %s is dropped; "
+                            "answer in the callback `done`",
+                            name);
+    }
+    return self;
+}
+
+void ht_fail(void *token, ht_err code, const char *reason)
+{
+    ht_actor *self = answering_actor(token);
+
+    if (token == NULL) {
+        ht_cast_fail(self, code, reason, NULL);
+    } else if (self != NULL) {
         ht_reply_error(self, ht_service_call(token), code, reason);
     }
 }
@@ -65,7 +87,7 @@ answer_term(ht_actor *self, ht_call call, const ProtobufCMessage *message)
 
 void hti_service_answer(const ProtobufCMessage *message, void *token)
 {
-    ht_actor *self = ht_current();
+    ht_actor *self = answering_actor(token);
     struct hti_packed packed;
 
     if (self == NULL || token == NULL) {
@@ -195,6 +217,29 @@ static void explain_nul(ht_actor *self,
     }
 }
 
+/* Hardtack's own requests gain fields from release to release. */
+static HTI_RARE void warn_if_foreign(ht_actor *self,
+                                     const ProtobufCServiceDescriptor *service,
+                                     const ProtobufCMethodDescriptor *method,
+                                     const ht_msg *msg)
+{
+    uint32_t number =
+        hti_argument_foreign_field(method->input, ht_msg_args(msg));
+    char name[256];
+
+    if (number != 0 && !hti_begins(service->name, "hardtack.")) {
+        (void)hti_utf8_format(name, sizeof(name), "%s.%s", service->name,
+                              method->name);
+        ht_log_mistake_once(
+            ht_actor_node(self), name,
+            "a request arrives empty, because it has only unknown fields, such "
+            "as the number %u; give the sender the same numbers, in Python "
+            "with hardtack.Field(n); in a rolling upgrade that adds a field, "
+            "this is harmless",
+            number);
+    }
+}
+
 static void invoke(const ProtobufCService *service,
                    const ProtobufCMethodDescriptor *method,
                    const ProtobufCMessage *input,
@@ -240,6 +285,9 @@ ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call)
     }
     if (err != HT_OK) {
         return refuse(self, call, err);
+    }
+    if (input->n_unknown_fields > 0 && method->input->n_fields > 0) {
+        warn_if_foreign(self, service->descriptor, method, msg);
     }
     invoke(service, method, input, msg, call);
     protobuf_c_message_free_unpacked(input, NULL);

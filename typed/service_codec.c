@@ -151,9 +151,8 @@ ht_err hti_unpack_argument(ht_node *node,
                : HT_EARGS;
 }
 
-bool hti_argument_has_nul(const ProtobufCMessageDescriptor *descriptor,
-                          ht_bytes block,
-                          char ret_text[HTI_PB_FAULT_SIZE])
+/* Finds the packed message that is the block's only argument. */
+static bool packed_argument(ht_bytes block, ht_bytes *ret_message)
 {
     struct hti_pb_in in;
     ht_bytes inner;
@@ -162,6 +161,44 @@ bool hti_argument_has_nul(const ProtobufCMessageDescriptor *descriptor,
         return false;
     }
     in = hti_pb_open(inner);
-    return hti_pb_len(&in, &inner) &&
-           hti_pb_diagnose(descriptor, inner, ret_text) == HTI_PB_NUL;
+    return hti_pb_len(&in, ret_message);
+}
+
+/* No schema may use these numbers, so Hardtack keeps notes of its own there. */
+static bool is_reserved(uint32_t number)
+{
+    return number >= 19000 && number <= 19999;
+}
+
+uint32_t
+hti_argument_foreign_field(const ProtobufCMessageDescriptor *descriptor,
+                           ht_bytes block)
+{
+    uint32_t key, foreign = 0;
+    struct hti_pb_in in;
+    ht_bytes message;
+
+    if (!packed_argument(block, &message)) {
+        return 0;
+    }
+    in = hti_pb_open(message);
+    while (in.p != in.end && hti_pb_key(&in, &key) &&
+           hti_pb_skip(&in, key, 0)) {
+        if (protobuf_c_message_descriptor_get_field(descriptor, key >> 3) !=
+            NULL) {
+            return 0;
+        }
+        foreign = is_reserved(key >> 3) ? foreign : key >> 3;
+    }
+    return foreign;
+}
+
+bool hti_argument_has_nul(const ProtobufCMessageDescriptor *descriptor,
+                          ht_bytes block,
+                          char ret_text[HTI_PB_FAULT_SIZE])
+{
+    ht_bytes message;
+
+    return packed_argument(block, &message) &&
+           hti_pb_diagnose(descriptor, message, ret_text) == HTI_PB_NUL;
 }

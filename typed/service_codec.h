@@ -57,6 +57,12 @@ void hti_argument_as_term(ht_term *out,
                           const ProtobufCMessageDescriptor *descriptor,
                           ht_bytes block);
 
+/* If the block's message has fields, and the type knows none of them, returns
+ * the number of one.  Otherwise it returns 0. */
+uint32_t
+hti_argument_foreign_field(const ProtobufCMessageDescriptor *descriptor,
+                           ht_bytes block);
+
 /* Returns whether hti_unpack_argument() refuses the block because a string
  * contains a NUL, and then writes a sentence that names the field. */
 bool hti_argument_has_nul(const ProtobufCMessageDescriptor *descriptor,

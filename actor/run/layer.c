@@ -16,6 +16,9 @@
 #include "base/os/error_message.h"
 #include "base/text/term_mark.h"
 #include "base/text/user_mark.h"
+#include "base/text/utf8.h"
+
+#define REASON_SIZE 256
 
 /* The watchdog may read the label and the name of the message while a handoff
  * is allowed.  So they change only while the thread holds its scheduler.  Other
@@ -133,16 +136,76 @@ static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
     return err;
 }
 
+/* A message of ht_layer_handle(), while its handler runs. */
+struct delivery {
+    ht_msg msg;
+    bool is_cast;
+    ht_err err;   /* of ht_cast_fail() */
+    char *reason; /* of that error; it is allocated, or NULL */
+};
+
+/* A layer would take HT_ECANCELLED and the errors of a caller's side for signs
+ * that the handler has not run to its end. */
+static void note_failure(struct delivery *d, ht_err code, const char *reason)
+{
+    if (d->err == HT_OK) {
+        d->err = hti_is_callee_error(code) && code != HT_ECANCELLED
+                     ? code
+                     : HT_EFAILED;
+        d->reason = malloc(REASON_SIZE);
+        if (d->reason != NULL) {
+            (void)hti_utf8_copy(d->reason, REASON_SIZE, reason, strlen(reason));
+        }
+    }
+}
+
+void ht_cast_fail(ht_actor *self,
+                  ht_err code,
+                  const char *reason,
+                  const char *log_id)
+{
+    const ht_msg *msg = hti_is_current(self) ? self->served : NULL;
+    struct delivery *d = msg != NULL && msg->item.kind == HTI_ITEM_LETTER
+                             ? (struct delivery *)(uintptr_t)msg
+                             : NULL;
+
+    if (msg == NULL || msg->call != NULL || (d != NULL && !d->is_cast)) {
+        return;
+    }
+    reason = reason != NULL ? reason : "";
+    if (d != NULL) {
+        note_failure(d, code, reason);
+    }
+    if (d == NULL || log_id != NULL) {
+        hti_log_failed_cast(self, log_id != NULL ? log_id : "HT-CAST-FAILED",
+                            code, reason);
+    }
+}
+
+/* Tells the layer the result of a message that has no open call. */
+static void answer_at_once(ht_actor *self, const struct delivery *d, ht_err err)
+{
+    const ht_reply reply = {.err = d->err != HT_OK ? d->err : err,
+                            .reason = d->reason != NULL ? d->reason
+                                      : err == HT_EBUSY ? HTI_OVERLOAD_TEXT
+                                                        : ""};
+
+    self->layer->answered(self, d->msg.item.pid, &reply);
+    free(d->reason);
+}
+
 static ht_err deliver(ht_actor *self,
                       const ht_layer_msg *msg,
                       struct hti_msg_call *queued,
                       ht_bytes user)
 {
-    const ht_msg inner = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
-                          .from = msg->from,
-                          .variant = msg->variant,
-                          .args = msg->args,
-                          .metadata = user};
+    struct delivery d = {
+        .msg = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
+                .from = msg->from,
+                .variant = msg->variant,
+                .args = msg->args,
+                .metadata = user},
+        .is_cast = msg->cast};
     ht_call call = {0};
     ht_err err;
 
@@ -156,25 +219,23 @@ static ht_err deliver(ht_actor *self,
         atomic_fetch_add(&self->node->calls_skipped, 1);
     } else if (err == HT_OK) {
         if (hti_is_tapped(self)) {
-            hti_tap_note(self, &inner, !msg->cast);
+            hti_tap_note(self, &d.msg, !msg->cast);
         }
         name_message(self, msg->variant);
-        err = hti_trace_current() != NULL ? handle_traced(self, &inner, call)
-                                          : handle(self, &inner, call);
+        err = hti_trace_current() != NULL ? handle_traced(self, &d.msg, call)
+                                          : handle(self, &d.msg, call);
         name_message(self, "(letter)");
         if (err != HT_OK && !hti_is_refusal(err)) {
             hti_log_fatal_error(self, msg->variant, err);
+            free(d.reason);
             return err;
         }
         if (err != HT_OK && msg->cast) {
-            hti_log_refused_cast(self, &inner, err);
+            hti_log_refused_cast(self, &d.msg, err);
         }
     }
     if (call.id == 0) {
-        self->layer->answered(
-            self, msg->tag,
-            &(ht_reply){.err = err,
-                        .reason = err == HT_EBUSY ? HTI_OVERLOAD_TEXT : ""});
+        answer_at_once(self, &d, err);
     } else if (err != HT_OK) {
         (void)ht_reply_error(self, call, err, "");
     } else {

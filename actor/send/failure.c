@@ -105,3 +105,22 @@ HTI_RARE void hti_log_refused_cast(ht_actor *a, const ht_msg *msg, ht_err err)
             "type=cast why=%s left_out=%u actor=\"%s\"", why, left_out,
             title_of(a, title));
 }
+
+void hti_log_failed_cast(ht_actor *a,
+                         const char *id,
+                         ht_err err,
+                         const char *reason)
+{
+    char title[HTI_NAME_BYTES_MAX + 1];
+    ht_node *node = a->node;
+    unsigned left_out;
+
+    if (!is_of_library(a) &&
+        hti_log_allow(&node->failed_casts_limit, ht_now_ms(node), FAILURES_MAX,
+                      &left_out)) {
+        hti_log(&node->log, HT_LOG_WARN, id,
+                "err=%s text=%s pid=%llu method=%s left_out=%u actor=\"%s\"",
+                ht_errname(err), reason, (unsigned long long)a->self_pid,
+                a->served->variant, left_out, title_of(a, title));
+    }
+}

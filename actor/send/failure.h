@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* failure.h - logs that an actor has failed, or has not understood a cast.
- * Each of the two kinds of line has its own limited rate.
+/* failure.h - logs that an actor has failed, or that a cast has failed or was
+ * not understood.  Each kind of line has its own limited rate.
  *
  * Thread: the one that runs the actor.  No lock may be held. */
 #ifndef HTI_ACTOR_SEND_FAILURE_H
@@ -21,5 +21,10 @@ void hti_log_fatal_error(ht_actor *actor, const char *method, ht_err err);
 void hti_log_failed_start(ht_node *node, const char *title, ht_err err);
 /* Logs a cast for which the handler has returned HT_ENOVARIANT or HT_EARGS. */
 void hti_log_refused_cast(ht_actor *actor, const ht_msg *msg, ht_err err);
+/* Logs the error of the cast that the actor is handling, under that id. */
+void hti_log_failed_cast(ht_actor *actor,
+                         const char *id,
+                         ht_err err,
+                         const char *reason);
 
 #endif /* HTI_ACTOR_SEND_FAILURE_H */

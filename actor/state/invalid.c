@@ -2,9 +2,11 @@
 /* invalid.c - logs why a function has refused a struct with HT_EINVAL
  * (base/report/invalid.h), and which of its fields have no effect. */
 #include <hardtack/layer.h>
+#include <stdarg.h>
 
 #include "actor/state/invalid.h"
 #include "actor/state/state.h"
+#include "base/data/table.h"
 
 /* The most lines in a second.  A handler may repeat an invalid call for each
  * message. */
@@ -29,21 +31,44 @@ void ht_log_mistake(ht_node *node, const char *type, const char *problem)
     }
 }
 
-static bool is_new(ht_node *node, const char *why)
+/* Returns whether the warning with this key is to be logged.  If there is no
+ * room to remember it, its rate is limited instead. */
+static bool is_new(ht_node *node, uint64_t key)
 {
+    unsigned left_out;
+
     for (size_t i = 0; i < sizeof(node->warned) / sizeof(node->warned[0]);
          i++) {
-        const char *seen = atomic_load(&node->warned[i]);
+        uint64_t seen = atomic_load(&node->warned[i]);
 
-        if (seen == NULL &&
-            atomic_compare_exchange_strong(&node->warned[i], &seen, why)) {
+        if (seen == 0 &&
+            atomic_compare_exchange_strong(&node->warned[i], &seen, key)) {
             return true;
         }
-        if (seen == why) {
-            break;
+        if (seen == key) {
+            return false;
         }
     }
-    return false;
+    return hti_log_allow(&node->invalid_limit, ht_now_ms(node), 1, &left_out);
+}
+
+void ht_log_mistake_once(ht_node *node,
+                         const char *type,
+                         const char *format,
+                         ...)
+{
+    uint64_t cause = hti_hash_alike(format, strlen(format), 0);
+    char why[768];
+    va_list args;
+
+    if (node == NULL ||
+        !is_new(node, hti_hash_alike(type, strlen(type), cause))) {
+        return;
+    }
+    va_start(args, format);
+    (void)vsnprintf(why, sizeof(why), format, args);
+    va_end(args);
+    hti_log(&node->log, HT_LOG_WARN, "HT-INVALID", "type=%s why=%s", type, why);
 }
 
 void hti_warn_once(ht_node *node, const char *type, const char *why)
@@ -51,7 +76,7 @@ void hti_warn_once(ht_node *node, const char *type, const char *why)
     if (held.is_on) {
         held.type = type;
         held.why = why;
-    } else if (why != NULL && is_new(node, why)) {
+    } else if (why != NULL && is_new(node, (uintptr_t)why)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-INVALID", "type=%s why=%s", type,
                 why);
     }

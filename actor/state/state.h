@@ -587,9 +587,10 @@ struct ht_node {
     pthread_mutex_t lock;
     struct hti_log_limit invalid_limit; /* see base/report/invalid.h */
     struct hti_log_limit failed_limit, refused_limit; /* see send/failure.h */
+    struct hti_log_limit failed_casts_limit;          /* see send/failure.h */
     struct hti_log_limit misfits;                     /* see remote/erlang.h */
     struct hti_log_limit full_limits[8];              /* see ask/cast.c */
-    const char *_Atomic warned[32];                   /* see state/invalid.h */
+    _Atomic uint64_t warned[256];                     /* see state/invalid.h */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;

@@ -240,6 +240,27 @@ HT_API HT_MUSTUSE ht_err ht_cast_untraced(ht_node *node,
 HT_API void
 ht_log_mistake(ht_node *node, const char *type, const char *mistake);
 
+/**
+ * Works like ht_log_mistake(), but a node logs each pair of `type` and `format`
+ * only once.  So the arguments may name an example, such as one entity.
+ */
+HT_API void
+ht_log_mistake_once(ht_node *node, const char *type, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/**
+ * Reports that the cast has failed whose handler is running, as ht_fail() does.
+ * Does nothing in any other callback of self.
+ *
+ * The error of a cast from ht_layer_handle() goes to the layer's `answered`.
+ * Any other is logged as HT-CAST-FAILED, with a limited rate.  If log_id is not
+ * NULL, both kinds are logged under that id.
+ */
+HT_API void ht_cast_fail(ht_actor *self,
+                         ht_err code,
+                         const char *reason,
+                         const char *log_id);
+
 /* ---- for the actor HT_ENTITIES ------------------------------------------ */
 
 /** Returns the name of the entity to which a message was sent, or NULL if the
