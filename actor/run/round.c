@@ -159,7 +159,7 @@ struct hti_round_result hti_sched_peek(ht_node *node, unsigned sched)
     struct hti_sched *s = &node->scheds[sched];
 
     return (struct hti_round_result){
-        .more = atomic_load(&s->queued) != 0 || !hti_mpsc_is_empty(&s->back) ||
+        .more = atomic_load(&s->queued) != 0 || hti_mpsc_can_pop(&s->back) ||
                 atomic_load(&s->has_incoming),
         .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
     };

@@ -7,7 +7,8 @@
  * which points to the newest node, and then links the old head to the new node.
  * Between the two steps the chain is broken, so hti_mpsc_pop() may return NULL
  * although the queue is not empty.  hti_mpsc_is_empty() correctly returns false
- * then.  So a consumer must call hti_mpsc_is_empty() before it goes to sleep.
+ * then.  So a consumer must call hti_mpsc_is_empty() before it goes to sleep,
+ * unless each producer wakes it after its push.
  *
  * Source: D. Vyukov, "Intrusive MPSC node-based queue", 1024cores.net.  Here
  * the dummy node (stub) always stays before the first node, as in the wfcqueue
@@ -102,6 +103,16 @@ static inline struct hti_mpsc_node *hti_mpsc_pop(struct hti_mpsc *q)
 static inline bool hti_mpsc_is_empty(struct hti_mpsc *q)
 {
     return atomic_load(&q->head) == &q->stub;
+}
+
+/* Returns whether hti_mpsc_pop() would return a node.  Only the consumer may
+ * call it. */
+static inline bool hti_mpsc_can_pop(struct hti_mpsc *q)
+{
+    struct hti_mpsc_node *first = hti_mpsc_first(q);
+
+    return first != NULL && (atomic_load(&q->head) == first ||
+                             atomic_load(&first->next) != NULL);
 }
 
 #endif /* BASE_DATA_MPSC_H */

@@ -2,39 +2,75 @@
 /* spin.h - implements a spinlock, for critical sections of a few instructions
  * that call no function.  A lock whose bytes are all zero is unlocked.
  *
- * It costs half as much as an uncontended mutex.  A waiting thread yields its
- * CPU core now and then, because the thread that holds the lock may have been
- * preempted and need a core to finish. */
+ * It costs half as much as an uncontended mutex. */
 #ifndef BASE_OS_SPIN_H
 #define BASE_OS_SPIN_H
 
+#include <errno.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
 
-#define HTI_SPIN_TRIES 64 /* between two sched_yield() */
+#define HTI_SPIN_TRIES_PER_YIELD 64
+#define HTI_SPIN_TRIES_PER_SLEEP 512
+#define HTI_SPIN_SLEEP_NS        50000
+
+/* Pauses a thread that has looked so many times for something that another
+ * thread is about to do.  Each such loop must call it.
+ *
+ * The other thread may have been preempted, so this one yields now and then.  A
+ * yield gives the core to no thread of a lower priority, so in the end it
+ * sleeps.  It avoids nanosleep(), in which a thread can be cancelled. */
+static __attribute__((noinline, cold, unused)) void
+hti_spin_pause(unsigned tries)
+{
+    if (tries % HTI_SPIN_TRIES_PER_SLEEP == 0) {
+        const struct timespec length = {.tv_nsec = HTI_SPIN_SLEEP_NS};
+        int saved = errno;
+
+        (void)syscall(SYS_nanosleep, &length, NULL);
+        errno = saved;
+    } else if (tries % HTI_SPIN_TRIES_PER_YIELD == 0) {
+        sched_yield();
+    } else {
+#if defined(__x86_64__)
+        __builtin_ia32_pause();
+#elif defined(__aarch64__)
+        __asm__ volatile("isb"); /* On most cores, yield takes no time. */
+#endif
+    }
+}
 
 struct hti_spin {
     _Atomic bool held;
 };
 
-static inline bool hti_spin_try(struct hti_spin *spin)
+/* Taking the lock and asking for it are sequentially consistent.  So a thread
+ * that finds it free sees what all earlier holders wrote, and each later holder
+ * sees what that thread has announced before (actor/sched/steal.c). */
+static inline bool hti_spin_is_held(const struct hti_spin *spin)
 {
-    /* Acquire: see what the previous holder wrote. */
-    return !atomic_exchange_explicit(&spin->held, true, memory_order_acquire);
+    return atomic_load(&spin->held);
 }
 
+static inline bool hti_spin_try(struct hti_spin *spin)
+{
+    return !atomic_exchange(&spin->held, true);
+}
+
+/* It reads before it tries again, because each try takes the cache line away
+ * from the holder. */
 static __attribute__((noinline, cold, unused)) void
 hti_spin_wait(struct hti_spin *spin)
 {
-    for (unsigned tries = 1; !hti_spin_try(spin); tries++) {
-        if (tries % HTI_SPIN_TRIES == 0) {
-            sched_yield();
-        }
-#if defined(__x86_64__) || defined(__i386__)
-        __builtin_ia32_pause();
-#endif
-    }
+    unsigned tries = 0;
+
+    do {
+        hti_spin_pause(++tries);
+    } while (hti_spin_is_held(spin) || !hti_spin_try(spin));
 }
 
 static inline void hti_spin_lock(struct hti_spin *spin)
