@@ -16,9 +16,9 @@
  * that the actor has sent.  For that, the actor is still the sender of what the
  * steps 4 and 6 send to other nodes.
  *
- * An actor that lingers keeps only its slot, its relations and its reason.  A
- * stop or a kill does not find it.  So a limit of time never cuts step 5 short,
- * in which each owned actor has limits of its own. */
+ * An actor that lingers keeps only its slot, its self_pid, its relations and
+ * its reason.  A stop or a kill does not find it.  So a limit of time never
+ * cuts step 5 short, in which each owned actor has limits of its own. */
 #include <assert.h>
 
 #include "actor/call/call.h"
@@ -98,7 +98,6 @@ static void complete(ht_actor *a, const ht_exit *why)
     uint32_t sender = ht_send_as(a->sender);
 
     hti_spin_lock(&a->life);
-    a->self_pid = a->ending_pid;
     a->ending_pid = 0;
     atomic_store_explicit(&a->control, 0, memory_order_relaxed);
     atomic_store_explicit(&a->traits, 0, memory_order_relaxed);
@@ -188,7 +187,6 @@ static void conclude(ht_actor *a, const ht_exit *why)
         return;
     }
     a->lifecycle = HTI_LIFECYCLE_LINGERING;
-    a->self_pid = 0;
     a->state = remains_new(a, why->text);
     a->stop_kind = why->kind;
     atomic_fetch_or(&a->control, HTI_CONTROL_LINGERS);

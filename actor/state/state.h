@@ -220,7 +220,7 @@ enum hti_lifecycle {
     HTI_LIFECYCLE_ALIVE,
     HTI_LIFECYCLE_ENDING, /* no longer addressable; terminate runs */
     /* Its terminate has run, but what it owns has not ended yet: see
-     * run/exit.c.  self_pid is 0, so that all items are bounced. */
+     * run/exit.c.  All items are bounced. */
     HTI_LIFECYCLE_LINGERING,
 };
 
