@@ -57,8 +57,9 @@ uint64_t hti_server_round(struct hti_server *server, struct hti_loop *loop)
     }
     /* Waiting threads check their conditions again after each round, because
      * these conditions (no actor is left, nothing is unsent) become true on
-     * loops. */
-    if (atomic_load_explicit(&server->waiters, memory_order_relaxed) > 0) {
+     * loops.  This load and those changes are sequentially consistent, so a new
+     * waiter either is seen here or sees the change. */
+    if (atomic_load(&server->waiters) > 0) {
         pthread_mutex_lock(&server->lock);
         server->changes++;
         pthread_cond_broadcast(&server->changed);

@@ -54,7 +54,8 @@ static void set_flags_and_pid(ht_actor *a, uint32_t flags, uint64_t pid)
     uint32_t senders = is_open ? atomic_load(&a->node->senders) : 0;
 
     flags |= (flags & HTI_ACTOR_LOCAL_ONLY) == 0 ? HTI_MAY_ALL : 0;
-    atomic_store_explicit(&a->flags, flags | senders, memory_order_relaxed);
+    /* Whoever reads these flags must also see that the previous pid is gone. */
+    atomic_store_explicit(&a->flags, flags | senders, memory_order_release);
     /* Either hti_rt_stop() sees the pid, or run_init() sees the stop. */
     atomic_store(&a->pid, pid);
     if (HTI_SELDOM(is_open && atomic_load(&a->node->senders) != senders)) {
@@ -199,8 +200,10 @@ static ht_err actor_new(ht_node *node,
     a->busy = false;
     atomic_store_explicit(&a->handled, 0, memory_order_relaxed);
     atomic_store_explicit(&a->dropped, 0, memory_order_relaxed);
+    /* Whoever reads this service must also see that the previous pid is gone.
+     */
     atomic_store_explicit(&a->service, spec->behavior->service,
-                          memory_order_relaxed);
+                          memory_order_release);
     hti_mailbox_limit(
         a,
         limit(spec->mailbox_messages_max, node->mailbox_messages_max,

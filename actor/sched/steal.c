@@ -59,7 +59,9 @@ static unsigned waiting_on(struct hti_sched *s)
 {
     unsigned queued;
 
-    if (atomic_load(&s->queued) == 0) {
+    /* The count is stored without a barrier.  Only the look at the lock makes
+     * sure that a thread which has not seen us idle is counted. */
+    if (!hti_spin_is_held(&s->lock) && atomic_load(&s->queued) == 0) {
         return 0;
     }
     hti_spin_lock(&s->lock);

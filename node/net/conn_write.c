@@ -259,8 +259,7 @@ enum hti_flush hti_conn_flush(struct hti_conn *conn)
             /* What the peer's acknowledgement holds up still counts. */
             if (!hti_link_conn_is_held(conn->link_conn)) {
                 conn->awake = false;
-                atomic_fetch_sub_explicit(&conn->server->unsent, 1,
-                                          memory_order_relaxed);
+                atomic_fetch_sub(&conn->server->unsent, 1);
             }
             return HTI_FLUSH_DONE;
         }
