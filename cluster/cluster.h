@@ -212,6 +212,9 @@ void hti_cluster_leave(struct hti_cluster *cluster,
                        uint32_t within_ms,
                        const char *why);
 
+/* Implements hti_remote_ops.flush.  Any thread may call it. */
+bool hti_cluster_flush(void *cluster, struct hti_flush *flush);
+
 /* Works like ht_may_administer() for a call that has not been answered. */
 bool hti_cluster_may_administer(ht_node *node,
                                 const struct hti_origin *origin,

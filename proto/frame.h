@@ -24,6 +24,7 @@
 /* The values of hti_frame.pair for frames that no actor sends. */
 #define HTI_PAIR_CONTROL 0
 #define HTI_PAIR_NAMES   1 /* takes more names until it is sent */
+#define HTI_PAIR_BARRIER 2 /* passes no frame, and no frame passes it */
 
 static inline uint32_t hti_pair_sender(uint64_t pair)
 {

@@ -61,6 +61,7 @@ enum hti_capability {
     HTI_CAP_LISTS = 1 << 9,     /* keeps lists of targets for casts */
     HTI_CAP_VOUCHING = 1 << 10, /* knows metadata that vouches for a message */
     HTI_CAP_MANY_GROUPS = 1 << 11, /* keeps more than HTI_OLD_GROUPS_MAX */
+    HTI_CAP_FLUSH = 1 << 12,       /* answers Flush */
 };
 /* Releases up to 0.5.0 keep only so many groups of one peer. */
 #define HTI_OLD_GROUPS_MAX 65536u

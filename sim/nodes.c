@@ -16,7 +16,7 @@
 #define TURNS_IN_A_MS 1024
 #define OLDER_LACKS                                                            \
     (HTI_CAP_MEMBERS | HTI_CAP_STREAM | HTI_CAP_FLOW | HTI_CAP_RUNS |          \
-     HTI_CAP_USERS | HTI_CAP_LISTS | HTI_CAP_VOUCHING)
+     HTI_CAP_USERS | HTI_CAP_LISTS | HTI_CAP_VOUCHING | HTI_CAP_FLUSH)
 #define PATIENCE_MS 3600000
 #define NS_IN_A_MS  1000000u
 

@@ -68,6 +68,12 @@ void hti_extension_inbound(void *arg, const Hardtack__Wire__Extension *m)
     case HARDTACK__WIRE__EXTENSION__MSG_LEAVE:
         hti_leave_inbound(link, m->leave);
         break;
+    case HARDTACK__WIRE__EXTENSION__MSG_FLUSH:
+        hti_flush_asked(link, m->flush);
+        break;
+    case HARDTACK__WIRE__EXTENSION__MSG_FLUSHED:
+        hti_flush_answered(link, m->flushed);
+        break;
     case HARDTACK__WIRE__EXTENSION__MSG_ASK:
         hti_witness_asked(link, m->ask);
         break;

@@ -342,18 +342,23 @@ static void send_anyway(struct hti_link *link, uint64_t pid)
     put_back_for_good(link, newest);
 }
 
-/* A name that the peer has not announced may be that of any full actor.  So the
- * frame is taken, and put back behind all that was set aside. */
-static void send_behind_all(struct hti_link *link, struct hti_frame *frame)
+static void put_all_back(struct hti_link *link)
 {
-    frame->to = 0;
-    hti_outbox_return(link->outbox, frame);
     pthread_mutex_lock(&link->gate);
     for (struct hti_full *full = link->full;
          full != NULL && link->aside_bytes != 0; full = full->hh.next) {
         put_back_for_good(link, take_aside(link, full));
     }
     pthread_mutex_unlock(&link->gate);
+}
+
+/* A name that the peer has not announced may be that of any full actor.  So the
+ * frame is taken, and put back behind all that was set aside. */
+static void send_behind_all(struct hti_link *link, struct hti_frame *frame)
+{
+    frame->to = 0;
+    hti_outbox_return(link->outbox, frame);
+    put_all_back(link);
 }
 
 /* Takes the frame, or returns false: it is to be sent. */
@@ -432,6 +437,10 @@ static void clear_way(struct hti_link *link, struct hti_frame *frame)
 
 static bool divert(void *arg, struct hti_frame *frame)
 {
+    if (frame->pair == HTI_PAIR_BARRIER) {
+        put_all_back(arg);
+        return false;
+    }
     if (frame->targets != 0) {
         clear_way(arg, frame);
         return false;

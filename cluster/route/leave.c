@@ -42,6 +42,7 @@ void hti_cluster_leave(struct hti_cluster *c,
 
     pthread_mutex_lock(&c->lock);
     c->leaving = true;
+    c->leaves_by_ms = ht_now_ms(c->node) + within_ms;
     hti_cluster_unlock(c);
     pthread_mutex_lock(&c->mirror_lock);
     TAILQ_FOREACH (link, &c->mirrored, mirror_entry) {
@@ -49,6 +50,22 @@ void hti_cluster_leave(struct hti_cluster *c,
     }
     pthread_mutex_unlock(&c->mirror_lock);
     hti_mirror_leave_groups(c);
+}
+
+void hti_leave_repeat(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+    uint64_t now_ms = ht_now_ms(c->node), by_ms;
+    bool is_leaving;
+
+    pthread_mutex_lock(&c->lock);
+    is_leaving = c->leaving;
+    by_ms = c->leaves_by_ms;
+    hti_cluster_unlock(c);
+    if (is_leaving) {
+        hti_link_leave(link, by_ms > now_ms ? (uint32_t)(by_ms - now_ms) : 0,
+                       "it is stopping");
+    }
 }
 
 void hti_leave_inbound(struct hti_link *link, const Hardtack__Wire__Leave *m)

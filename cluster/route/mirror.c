@@ -377,6 +377,7 @@ void hti_mirror_sync(struct hti_link *link)
     hti_outbox_hold(link->outbox);
     hti_rt_snapshot_start(c->node, &link->snapshot,
                           link->hardtack ? &hardtack_ops : &ractor_ops, link);
+    hti_leave_repeat(link);
     hti_mirror_sync_more(link);
 }
 

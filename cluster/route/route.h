@@ -143,7 +143,14 @@ void hti_announced_forget(struct hti_link *link);
 /* Tells the peer that this node leaves, if the peer understands that
  * message. */
 void hti_link_leave(struct hti_link *link, uint32_t within_ms, const char *why);
+/* Tells a new peer, if this node has begun to leave. */
+void hti_leave_repeat(struct hti_link *link);
 void hti_leave_inbound(struct hti_link *link, const Hardtack__Wire__Leave *m);
+
+/* ---- flush.c ------------------------------------------------------------ */
+
+void hti_flush_asked(struct hti_link *link, const Hardtack__Wire__Flush *m);
+void hti_flush_answered(struct hti_link *link, const Hardtack__Wire__Flush *m);
 
 /* ---- extension.c -------------------------------------------------------- */
 

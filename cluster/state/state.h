@@ -353,6 +353,10 @@ struct hti_link {
     bool is_ready;
     bool leaving; /* the peer has sent Leave */
     char leaves_why[64];
+    struct {
+        uint64_t asked, answered; /* the latest rounds: see route/flush.c */
+        uint64_t since_ms;        /* An answer has been due since then. */
+    } flush;
     /* What is known of the peer's listening port; see health/port_check.c. */
     enum { HTI_PORT_UNKNOWN, HTI_PORT_UNTRIED, HTI_PORT_OPEN } port;
     uint64_t port_dial;      /* the check of it that is under way, or 0 */
@@ -446,6 +450,8 @@ struct hti_cluster {
      * suspend. */
     uint64_t still_from_ms, still_until_ms;
     _Atomic uint64_t grace_due_ms; /* of hti_links_expire() */
+    uint64_t leaves_by_ms;         /* as the peers were told */
+    _Atomic uint64_t flush_rounds;
     uint64_t next_order, next_dial, last_connection_id;
     struct hti_slots slots;
     struct hti_peer *peers;

@@ -17,7 +17,7 @@
 static void step_tls(struct hti_conn *conn)
 {
     int rc = hti_tls_handshake(conn->tls);
-    enum hti_flush flushed = hti_conn_send_cipher(conn);
+    enum hti_flushed flushed = hti_conn_send_cipher(conn);
 
     if (rc < 0) {
         hti_conn_close(conn, (ht_err)rc, hti_tls_why(conn->tls));

@@ -125,15 +125,15 @@ static inline bool hti_conn_needs_review(const struct hti_conn *conn)
 }
 
 /* conn_write.c */
-enum hti_flush {
+enum hti_flushed {
     HTI_FLUSH_DONE,    /* everything is written */
     HTI_FLUSH_BLOCKED, /* the socket accepts no more at present */
     HTI_FLUSH_MORE,    /* the limit of this round is reached */
     HTI_FLUSH_FAILED,  /* see errno */
 };
-enum hti_flush hti_conn_flush(struct hti_conn *conn);
+enum hti_flushed hti_conn_flush(struct hti_conn *conn);
 /* Sends what TLS itself wrote during a read or a handshake. */
-enum hti_flush hti_conn_send_cipher(struct hti_conn *conn);
+enum hti_flushed hti_conn_send_cipher(struct hti_conn *conn);
 bool hti_conn_has_left(const struct hti_conn *conn);
 
 /* Returns the number of bytes after which a connection stops reading or writing

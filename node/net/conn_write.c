@@ -58,7 +58,7 @@ static int peek(struct hti_conn *conn, struct iovec iov[IOVECS_MAX])
     return count;
 }
 
-static enum hti_flush flush_plain(struct hti_conn *conn)
+static enum hti_flushed flush_plain(struct hti_conn *conn)
 {
     size_t written = 0;
 
@@ -92,7 +92,7 @@ bool hti_conn_has_left(const struct hti_conn *conn)
     return hti_stream_unwritten(&conn->left) > 0;
 }
 
-static enum hti_flush send_left(struct hti_conn *conn)
+static enum hti_flushed send_left(struct hti_conn *conn)
 {
     struct hti_stream *left = &conn->left;
     struct iovec iov[IOVECS_MAX];
@@ -107,11 +107,11 @@ static enum hti_flush send_left(struct hti_conn *conn)
     return hti_conn_has_left(conn) ? HTI_FLUSH_BLOCKED : HTI_FLUSH_DONE;
 }
 
-enum hti_flush hti_conn_send_cipher(struct hti_conn *conn)
+enum hti_flushed hti_conn_send_cipher(struct hti_conn *conn)
 {
     struct hti_sink *sink = &conn->loop->cipher;
     struct iovec iov = {sink->buf, sink->len};
-    enum hti_flush flushed = send_left(conn);
+    enum hti_flushed flushed = send_left(conn);
     ssize_t n = 0;
 
     sink->len = 0;
@@ -202,10 +202,10 @@ static ssize_t encrypt(struct hti_conn *conn, struct iovec *iov, unsigned count)
     return total;
 }
 
-static enum hti_flush flush_tls(struct hti_conn *conn)
+static enum hti_flushed flush_tls(struct hti_conn *conn)
 {
     size_t written = 0;
-    enum hti_flush flushed;
+    enum hti_flushed flushed;
 
     flushed = send_left(conn);
     if (flushed != HTI_FLUSH_DONE) {
@@ -239,14 +239,14 @@ static enum hti_flush flush_tls(struct hti_conn *conn)
 
 /* ---- both --------------------------------------------------------------- */
 
-enum hti_flush hti_conn_flush(struct hti_conn *conn)
+enum hti_flushed hti_conn_flush(struct hti_conn *conn)
 {
     unsigned slices = hti_link_conn_sends_directory(conn->link_conn)
                           ? hti_conn_take_slices(conn)
                           : 0;
 
     for (;;) {
-        enum hti_flush flushed =
+        enum hti_flushed flushed =
             conn->tls != NULL ? flush_tls(conn) : flush_plain(conn);
 
         if (flushed != HTI_FLUSH_DONE || !conn->awake) {

@@ -116,6 +116,7 @@ static void send_mailbox(uint8_t x, uint8_t y)
 static void send_leave(uint8_t x, uint8_t y)
 {
     Hardtack__Wire__Leave m = HARDTACK__WIRE__LEAVE__INIT;
+    Hardtack__Wire__Flush flush = HARDTACK__WIRE__FLUSH__INIT;
     uint8_t why[256];
 
     memset(why, y, sizeof why);
@@ -123,6 +124,10 @@ static void send_leave(uint8_t x, uint8_t y)
     m.why = hti_pb_bytes(why, x);
     m.within_ms = (uint32_t)near(0, x, y);
     send_in_stream(EXTENSION(LEAVE, leave, &m));
+    flush.has_number = true;
+    flush.number = near(0, x, y);
+    send_in_stream(y % 2 == 0 ? EXTENSION(FLUSH, flush, &flush)
+                              : EXTENSION(FLUSHED, flushed, &flush));
 }
 
 static void send_ask(uint8_t x, uint8_t y)

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* flush.c - finds out when all that the peers have queued for this node has
+ * arrived.  A node that leaves sends Flush behind its Leave, and each peer
+ * answers with Flushed behind the frames that it has queued.
+ *
+ * A thread of the peer may have chosen one of our actors just before the news
+ * came, and queue its message just after the answer.  So a flush has a second
+ * round, which begins a moment after the first has ended.
+ *
+ * The rounds of all flushes are numbered together, and an answer also stands
+ * for the lower numbers. */
+#include <sys/param.h>
+
+#include "cluster/route/route.h"
+
+#define BETWEEN_ROUNDS_MS 10
+/* On a slow line, the second round begins after this time in any case. */
+#define FIRST_ROUND_MS 30
+/* A peer that cannot answer gets this time and two round trips. */
+#define GUESS_MS     50
+#define GUESS_MS_MAX 1000
+/* So many links are asked after one hold of the cluster's lock. */
+#define BATCH 64
+
+static struct hti_frame *flush_frame(uint64_t number, bool is_answer)
+{
+    Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
+    Hardtack__Wire__Flush m = HARDTACK__WIRE__FLUSH__INIT;
+
+    m.has_number = true;
+    m.number = number;
+    if (is_answer) {
+        ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_FLUSHED;
+        ext.flushed = &m;
+    } else {
+        ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_FLUSH;
+        ext.flush = &m;
+    }
+    return hti_frame_ext(&ext, is_answer ? HTI_PAIR_BARRIER : HTI_PAIR_CONTROL);
+}
+
+void hti_flush_asked(struct hti_link *link, const Hardtack__Wire__Flush *m)
+{
+    hti_link_push(link, flush_frame(m->number, true));
+}
+
+void hti_flush_answered(struct hti_link *link, const Hardtack__Wire__Flush *m)
+{
+    pthread_mutex_lock(&link->cluster->lock);
+    link->flush.answered = MAX(link->flush.answered, m->number);
+    hti_cluster_unlock(link->cluster);
+}
+
+static bool takes_part(const struct hti_link *link)
+{
+    return link->peer != NULL && !link->admin;
+}
+
+static bool can_answer(const struct hti_link *link)
+{
+    return (link->capabilities & HTI_CAP_FLUSH) != 0;
+}
+
+/* Asks some links that have not got the round yet, and returns how many.  A
+ * peer that still sends its directory holds its messages back, and its answer
+ * would pass them. */
+static size_t ask_some(struct hti_cluster *c, uint64_t round, uint64_t now_ms)
+{
+    struct hti_link *links[BATCH], *link;
+    size_t count = 0;
+
+    pthread_mutex_lock(&c->lock);
+    TAILQ_FOREACH (link, &c->links, entry) {
+        if (count < BATCH && takes_part(link) && can_answer(link) &&
+            link->is_ready && link->flush.asked < round) {
+            if (link->flush.answered >= link->flush.asked) {
+                link->flush.since_ms = now_ms;
+            }
+            link->flush.asked = round;
+            links[count++] = hti_link_ref(link);
+        }
+    }
+    hti_cluster_unlock(c);
+    for (size_t i = 0; i < count; i++) {
+        hti_link_push(links[i], flush_frame(round, false));
+        hti_link_unref(links[i]);
+    }
+    return count;
+}
+
+/* A peer is not silent while this node does not read from it. */
+static bool
+is_awaited(struct hti_link *link, const struct hti_flush *f, uint64_t now_ms)
+{
+    uint64_t trips_ms = 2 * link->rtt_us / 1000, heard_ms = link->heard_ms;
+
+    if (!can_answer(link)) {
+        return now_ms < f->told_ms + MIN(GUESS_MS + trips_ms, GUESS_MS_MAX);
+    }
+    if (link->is_unread) {
+        link->flush.since_ms = now_ms;
+    }
+    return link->flush.answered < f->round &&
+           now_ms <
+               MAX(heard_ms, link->flush.since_ms) + f->silence_ms + trips_ms;
+}
+
+bool hti_cluster_flush(void *cluster, struct hti_flush *f)
+{
+    struct hti_cluster *c = cluster;
+    uint64_t now_ms = ht_now_ms(c->node);
+    bool has_peers = false, waits = false;
+    struct hti_link *link;
+
+    if (f->round == 0 || (!f->is_last_round && now_ms >= f->next_ms)) {
+        f->is_last_round |= f->round != 0;
+        f->round = ++c->flush_rounds;
+        f->next_ms = now_ms + FIRST_ROUND_MS;
+    }
+    while (ask_some(c, f->round, now_ms) == BATCH) {
+    }
+    pthread_mutex_lock(&c->lock);
+    TAILQ_FOREACH (link, &c->links, entry) {
+        has_peers |= takes_part(link);
+        waits |= takes_part(link) && is_awaited(link, f, now_ms);
+    }
+    hti_cluster_unlock(c);
+    if (!waits) {
+        f->next_ms = MIN(f->next_ms, now_ms + BETWEEN_ROUNDS_MS);
+    }
+    return !waits && (f->is_last_round || !has_peers);
+}
