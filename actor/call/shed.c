@@ -67,6 +67,7 @@ struct hti_queued_call hti_shed_describe(const ht_actor *a,
                                          const struct hti_msg_call *call)
 {
     const struct hti_origin *origin = &call->origin;
+    const struct hti_inbox *in = hti_inbox_of(a);
     bool may_refuse = origin->timeout_ms != HTI_SHED_ADMITTED &&
                       !origin->endless && (a->flags & HTI_ACTOR_SYSTEM) == 0;
 
@@ -75,6 +76,9 @@ struct hti_queued_call hti_shed_describe(const ht_actor *a,
         .caller = hti_overload_caller(origin->caller.node, origin->caller.pid),
         .queue = a->index,
         .timeout_ms = may_refuse ? origin->timeout_ms : 0,
+        .was_behind = in != NULL &&
+                      in->resumed_ns + origin->timeout_ms * UINT64_C(1000000) >
+                          call->deadline_ns,
         .is_cancelled = !hti_origin_waits(a->node, origin)};
 }
 

@@ -100,7 +100,8 @@ struct hti_inbox {
     /* It is set while the mailbox is in trouble (call/shed.h), also if the
      * actor does not use the lists of the inbox. */
     struct hti_overload *overload;
-    bool was_hung_up; /* see hti_shed_take_hang_up() */
+    uint64_t resumed_ns; /* when a wait has last stopped holding up calls */
+    bool was_hung_up;    /* see hti_shed_take_hang_up() */
 
     struct hti_timer *pause; /* ends the actor's pause; NULL: it has none */
     ht_ref paused_for;

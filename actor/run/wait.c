@@ -162,6 +162,10 @@ bool hti_wait_poll(ht_actor *a)
         hti_timer_stop(a, wait->timer);
     }
     in->resumed++;
+    /* The clock is read only if a call may have waited for this callback. */
+    if (wait->kind < HTI_WAIT_MESSAGE && (a->load != 0 || a->layer != NULL)) {
+        in->resumed_ns = hti_recent(a->node);
+    }
     in->cancelled |= in->result == HT_ECANCELLED;
     hti_spin_lock(&in->lock);
     atomic_store_explicit(&in->wait, NULL, memory_order_relaxed);

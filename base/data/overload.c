@@ -33,9 +33,9 @@
 /* The cancel of a remote caller that has timed out may arrive a little before
  * the deadline.  So a cancel in this last share of a timeout counts as one. */
 #define CANCEL_SHARE 32
-/* Siblings may wait for something that no refusal shortens, such as the loading
- * of entities.  So a shared state needs new losses after so many timeouts. */
-#define SHARED_TIMEOUTS 64
+/* Refusals can outlive their cause, as when the refused callers call again.  So
+ * a state needs new losses after so many timeouts. */
+#define TIMEOUTS_MAX 64
 
 static uint64_t ns_of(uint32_t ms)
 {
@@ -204,6 +204,7 @@ void hti_overload_ended(struct hti_overload **own,
     if (is_lost && allocate(own)) {
         (*own)->exempt_until_ns = 0;
         count_loss(*own, false, call, now_ns);
+        (*own)->has_lost = true;
     } else if (*own != NULL) {
         count_answer(&(*own)->losses, false, call);
     }
@@ -236,7 +237,8 @@ had_time(struct hti_shedding *r, uint64_t queued_ns, uint64_t now_ns)
 
 /* One short wait ends the refusals of a single queue at the first limit.  It
  * proves nothing among siblings, or if a lower limit keeps the queue short.  A
- * handler may then take most of a timeout, so the pause must be longer too. */
+ * handler may then take most of a timeout, so the pause counts only until the
+ * call has arrived. */
 static bool is_calm(struct hti_shedding *r,
                     bool is_shared,
                     uint64_t queued_ns,
@@ -244,13 +246,12 @@ static bool is_calm(struct hti_shedding *r,
 {
     uint64_t patience_ns = r->scope.patience_ns;
 
-    if (is_shared && (now_ns >= r->spread_ns + 2 * patience_ns ||
-                      now_ns >= r->began_ns + SHARED_TIMEOUTS * patience_ns)) {
+    if ((is_shared && now_ns >= r->spread_ns + 2 * patience_ns) ||
+        now_ns >= r->began_ns + TIMEOUTS_MAX * patience_ns) {
         return true;
     }
     if (r->share != FIRST_SHARE) {
-        return now_ns >= r->last_ns + 2 * patience_ns ||
-               queued_ns >= r->last_ns + patience_ns / 2 ||
+        return queued_ns >= r->last_ns + patience_ns / 2 ||
                had_time(r, queued_ns, now_ns);
     }
     return now_ns >= r->last_ns + patience_ns ||
@@ -342,23 +343,32 @@ enum hti_verdict hti_overload_judge(struct hti_overload **own,
     struct hti_overload *q = *own;
     bool may_refuse = call->timeout_ms != 0;
     bool is_exempt = q != NULL && now_ns < q->exempt_until_ns;
+    bool is_fresh =
+        hti_overload_is_fresh(call->deadline_ns, call->timeout_ms, now_ns);
 
     call->waited_us = 0;
+    if (q != NULL && is_fresh) {
+        q->has_lost = false;
+    }
+    /* A call that has expired is still evidence for the siblings. */
+    if (hti_overload_is_private(q, call->was_behind) &&
+        !hti_overload_is_lost(call, now_ns)) {
+        shared = NULL;
+    }
     if (may_refuse && ((q != NULL && refuses(q, false, call, now_ns)) ||
                        (shared != NULL && !is_exempt &&
                         refuses(shared, true, call, now_ns)))) {
         return HTI_VERDICT_REFUSE;
     }
     if (q != NULL && q->losses.weight == 0 && !hti_overload_refuses(q) &&
-        !is_exempt) {
+        !is_exempt && !q->has_lost) {
         free(q);
         *own = NULL;
     }
     if (hti_overload_is_lost(call, now_ns)) {
         return HTI_VERDICT_SKIP;
     }
-    if (may_refuse &&
-        !hti_overload_is_fresh(call->deadline_ns, call->timeout_ms, now_ns)) {
+    if (may_refuse && !is_fresh) {
         call->waited_us =
             (uint32_t)min(since(queued_at(call), now_ns) / 1000, UINT32_MAX);
     }

@@ -15,7 +15,17 @@
  *
  * If the calls are spread over many queues, none of them sees enough losses.
  * So queues that feed the same code, which are called siblings, also have a
- * shared state, to which the same rule applies.
+ * shared state, to which the same rule applies.  But a call that has waited
+ * for its own actor is not refused for the siblings' sake, until that actor
+ * loses a call: they may wait for dead devices while its own is healthy.  To
+ * ask for busy threads instead would fail siblings that share a backend, and a
+ * batch job would bring the refusals back.
+ *
+ * Simpler rules do as much work on average, but hurt other programs.  The
+ * callee knows neither the way back nor when a caller will hang up, so refusing
+ * only the doomed calls answers the others too late.  And a rule that learns
+ * from each lost call takes long polls for overload.  tests/overload has a load
+ * for each clause, and compares the bystanders' answers with the last release.
  *
  * The rule knows no actors, and reads no clock.
  *
@@ -60,6 +70,7 @@ struct hti_overload {
         bool has_started; /* a call was started since last_ns */
     } refusals;
     uint64_t exempt_until_ns; /* see hti_overload_exempt() */
+    bool has_lost;            /* A call was lost since the last fresh one. */
 };
 
 struct hti_queued_call {
@@ -71,6 +82,7 @@ struct hti_queued_call {
      * be reported to hti_overload_ended(). */
     uint32_t waited_us;
     bool is_cancelled;
+    bool was_behind; /* It has waited while its own actor's handler waited. */
     bool is_dropped; /* It has left the queue, but a later one has shed it. */
 };
 
@@ -108,6 +120,14 @@ static inline bool hti_overload_is_lost(const struct hti_queued_call *call,
 static inline bool hti_overload_refuses(const struct hti_overload *state)
 {
     return state && state->refusals.scope.timeout_ms != 0;
+}
+
+/* Returns whether the call's wait is no business of the siblings.  own may be
+ * NULL. */
+static inline bool hti_overload_is_private(const struct hti_overload *own,
+                                           bool was_behind)
+{
+    return was_behind && !(own && own->has_lost);
 }
 
 /* Decides about the first call of a queue.  Pass the calls in the order of the

@@ -451,17 +451,20 @@ static ht_err calls_sibling(ht_actor *self, const ht_msg *msg, ht_call call)
                         index == 0 ? on_answer : ignore, NULL, NULL);
 }
 
-static void expect_whole_bursts_beside(uint8_t hot)
+static void expect_whole_bursts_beside(uint8_t hot, uint32_t casts)
 {
     static const ht_behavior napper = {.handle = naps},
                              caller = {.handle = calls_sibling};
-    const uint32_t fitting = TIMEOUT_MS / WORK_MS - 1;
+    const uint32_t fitting = TIMEOUT_MS / WORK_MS - 1 - casts;
 
     start_siblings((ht_actor_spec){.behavior = &napper, .waits = true});
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &caller}, &client));
     for (uint32_t ms = 0; ms < 3000; ms += 4) {
         for (uint8_t i = 1; i <= hot; i++) {
             CHECK_OK(ht_cast(node, client, "Go", &i, 1));
+        }
+        for (uint32_t i = 0; ms % 1000 == 200 && i < casts; i++) {
+            CHECK_OK(ht_cast(node, siblings[0], "Note", NULL, 0));
         }
         for (uint32_t i = 0; ms % 1000 == 200 && i < fitting; i++) {
             CHECK_OK(ht_cast(node, client, "Go", "", 1));
@@ -474,12 +477,17 @@ static void expect_whole_bursts_beside(uint8_t hot)
 
 TEST(test_a_hot_sibling_costs_a_burst_nothing)
 {
-    expect_whole_bursts_beside(1);
+    expect_whole_bursts_beside(1, 0);
 }
 
 TEST(test_many_hot_siblings_cost_a_burst_nothing_if_it_gets_a_thread)
 {
-    expect_whole_bursts_beside(12);
+    expect_whole_bursts_beside(12, 0);
+}
+
+TEST(test_many_hot_siblings_cost_a_burst_nothing_if_it_waits_for_its_actor)
+{
+    expect_whole_bursts_beside(24, 5);
 }
 
 static ht_err calls_hastily(ht_actor *self, const ht_msg *msg, ht_call call)

@@ -30,6 +30,11 @@ class Blocker(hardtack.Entity):
 blockers = []
 
 
+class Device(hardtack.Actor):
+    async def read(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+
 class Overload(Case):
     async def entities(self, count):
         node = await self.node(kv={"directory": folder(), "bootstrap": True})
@@ -67,3 +72,27 @@ class Overload(Case):
         self.assertTrue(refused)
         self.assertFalse(set(refused) & set(worker.begun))
         self.assertEqual(worker.begun, sorted(worker.begun))
+
+    async def test_a_healthy_device_refuses_nothing_beside_offline_ones(self):
+        """Each call waits behind a cast.  A healthy device is new, so it has lost no call even on a busy machine."""
+        node, offline, healthy = await self.node(), [], []
+
+        async def read(ref, seconds, refusals):
+            device = node.actor(ref, Device, timeout=TIMEOUT)
+            await device.read.cast(0.6 * TIMEOUT)
+            try:
+                await device.read(seconds)
+            except hardtack.Overloaded:
+                refusals.append(ref)
+            except hardtack.Timeout:
+                pass
+
+        refs, end = [node.spawn(Device()) for _ in range(40)], time.monotonic() + PATIENCE
+        while len(offline) < 20 and time.monotonic() < end:
+            calls = []
+            for ref in refs:
+                calls.append(asyncio.create_task(read(ref, TIMEOUT / 2, offline)))
+                await asyncio.sleep(TIMEOUT / 50)
+            await asyncio.gather(*calls, read(node.spawn(Device()), 0, healthy))
+        self.assertTrue(offline)
+        self.assertEqual(healthy, [])

@@ -343,7 +343,9 @@ def migrated(
 ) -> None:
     """Answers the event MIGRATE with the new state.  Without a type, the data is the reason of a failure."""
 
-def judge(bridge: Bridge, overload: bytes, queued: bytes, is_cancelled: bool, /) -> tuple[bytes, bytes | None]:
+def judge(
+    bridge: Bridge, overload: bytes, queued: bytes, is_cancelled: bool, was_behind: bool, /
+) -> tuple[bytes, bytes | None]:
     """Applies the rule for overload to the first call of a queue, whose state is empty at first.
 
     Returns the new state, and None if the call must be finished with SHED.  Other bytes that are not empty go to ended().

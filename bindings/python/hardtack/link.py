@@ -52,6 +52,7 @@ class Call:
         "task",
         "trace",
         "user",
+        "was_behind",
     )
 
     def __init__(
@@ -70,6 +71,7 @@ class Call:
             data,
             trace,
         )
+        self.was_behind = False  # Its actor had no room for it at first.
         self.pid = runner.pid  # the actor that makes the handler's calls
         self.deadline = (
             None if left_ms == INFINITE else time.monotonic() + left_ms / 1000

@@ -158,6 +158,7 @@ class Runner:
     ) -> None:
         call = (Post if is_post else Call)(self, id, self.methods[method], data, left_ms, trace)
         call.user, call.queued, call.is_vouched = user, queued, is_vouched
+        call.was_behind = not self._room
         if id:
             self._calls[id] = call
         self._waiting.append(call)
@@ -314,7 +315,9 @@ class Runner:
         try:
             if call.started:
                 return _native.is_wanted(self.link.bridge, b"", call.started, call.cancelled)
-            self._overload, call.started = _native.judge(self.link.bridge, self._overload, call.queued, call.cancelled)
+            self._overload, call.started = _native.judge(
+                self.link.bridge, self._overload, call.queued, call.cancelled, call.was_behind
+            )
         except _native.Failure:
             return False  # The node is closed, and has failed the call.
         return call.started is not None

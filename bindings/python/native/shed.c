@@ -18,10 +18,11 @@ static bool enter(PyObject *args, struct judging *j)
 {
     const char *own, *call;
     Py_ssize_t own_len, call_len;
-    int is_cancelled;
+    int is_cancelled, was_behind = 0;
 
-    if (!PyArg_ParseTuple(args, "O&y#y#p", htpy_to_bridge, &j->bridge, &own,
-                          &own_len, &call, &call_len, &is_cancelled)) {
+    if (!PyArg_ParseTuple(args, "O&y#y#p|p", htpy_to_bridge, &j->bridge, &own,
+                          &own_len, &call, &call_len, &is_cancelled,
+                          &was_behind)) {
         return false;
     }
     if (call_len != sizeof(j->call)) {
@@ -37,6 +38,7 @@ static bool enter(PyObject *args, struct judging *j)
         memcpy(j->own, own, sizeof(*j->own));
     }
     memcpy(&j->call, call, sizeof(j->call));
+    j->call.queued.was_behind = was_behind != 0;
     j->call.queued.is_cancelled =
         is_cancelled != 0 || hti_origin_has_cancelled(j->node, &j->call.origin);
     return true;
