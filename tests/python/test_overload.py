@@ -31,6 +31,10 @@ blockers = []
 
 
 class Device(hardtack.Actor):
+    @hardtack.cast
+    async def sample(self) -> None:
+        await asyncio.sleep(0.6 * TIMEOUT)
+
     async def read(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
@@ -79,7 +83,7 @@ class Overload(Case):
 
         async def read(ref, seconds, refusals):
             device = node.actor(ref, Device, timeout=TIMEOUT)
-            await device.read.cast(0.6 * TIMEOUT)
+            await device.sample()
             try:
                 await device.read(seconds)
             except hardtack.Overloaded:
@@ -87,12 +91,13 @@ class Overload(Case):
             except hardtack.Timeout:
                 pass
 
-        refs, end = [node.spawn(Device()) for _ in range(40)], time.monotonic() + PATIENCE
-        while len(offline) < 20 and time.monotonic() < end:
-            calls = []
-            for ref in refs:
-                calls.append(asyncio.create_task(read(ref, TIMEOUT / 2, offline)))
-                await asyncio.sleep(TIMEOUT / 50)
-            await asyncio.gather(*calls, read(node.spawn(Device()), 0, healthy))
+        refs, calls, end = [node.spawn(Device()) for _ in range(64)], [], time.monotonic() + PATIENCE
+        while len(offline) < 40 and time.monotonic() < end:
+            if len(calls) % 8:
+                calls.append(asyncio.create_task(read(refs[len(calls) % 64], TIMEOUT / 2, offline)))
+            else:
+                calls.append(asyncio.create_task(read(node.spawn(Device()), 0, healthy)))
+            await asyncio.sleep(TIMEOUT / 50)
+        await asyncio.gather(*calls)
         self.assertTrue(offline)
         self.assertEqual(healthy, [])
