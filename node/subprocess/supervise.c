@@ -72,8 +72,6 @@ static void keep_crash(struct hti_subprocess *sub,
 {
     struct hti_crash *copy = sub->crashes[HTI_CRASHES_KEPT - 1];
 
-    sub->counts.crashes++;
-    sub->counts.last_crash_seconds = crash->at_ms / 1000;
     copy = copy != NULL ? copy : malloc(sizeof(*copy));
     if (copy != NULL) {
         *copy = *crash;
@@ -142,6 +140,12 @@ void hti_subprocess_ended(struct hti_process *process, bool has_crashed)
                 "name=%s pid=%" PRIu64 " restart_ms=%s", sub->name, crash->pid,
                 restart_ms);
     } else if (has_crashed && !(was_candidate && was_refused(crash))) {
+        /* Code that was only checked has never served, so it raises no alert.
+         */
+        if (!was_candidate || sub->change.kind != HTI_CHANGE_TRIAL) {
+            sub->counts.crashes++;
+            sub->counts.last_crash_seconds = crash->at_ms / 1000;
+        }
         keep_crash(sub, crash);
         log_crash(sub, crash, restart_ms);
     }

@@ -64,6 +64,12 @@ async def start(node):
     await serve_node(node)
 hardtack.Node.serve = start
 """
+SECOND_TYPE = """
+class Invoice(hardtack.Entity):
+    def read(self) -> None: ...
+host = hardtack.Node.host
+hardtack.Node.host = lambda node, cls: (host(node, cls), host(node, Invoice))
+"""
 
 
 def item(fields):
@@ -245,6 +251,16 @@ def f(self, old: int): open("migrated", "w")
         await self.shows(1, "old", "0")
         # Neither the version nor the form of the checked code was stored.
         self.assertNotIn("warning", await self.upgrade(True, "", body + "\nc: int = 0"))
+
+    async def test_a_check_names_what_it_cannot_check_and_counts_no_crash(self):
+        await self.begin("a: int = 0")
+        self.write("a: int = 0", before=SECOND_TYPE)
+        output = await self.expect("upgrade shop --check", True, "the type invoice was not checked")
+        self.assertNotIn("order", output)
+        self.write("a: int = 0", before="import os; os._exit(3)")
+        await self.expect("upgrade shop --check", False)
+        metrics = json.loads(await self.expect("status --json", True))["metrics"]
+        self.assertEqual([m["value"] for m in metrics if m["name"].startswith("hardtack_subprocess") and "crash" in m["name"]], [0, 0])
 
     async def test_the_start_code_of_a_check_changes_nothing(self):
         await self.begin("a: int = 0")

@@ -258,6 +258,20 @@ static bool review(struct hte_offer *offer)
     return true;
 }
 
+/* An upgrade reviews such a type later, if it can.  A trial has no later. */
+static void note_unchecked(const struct hte_process *process,
+                           const char *type,
+                           const char *why)
+{
+    char text[HTE_KEY_MAX];
+
+    if (process->is_trial) {
+        (void)snprintf(text, sizeof(text),
+                       "the type %s was not checked, because %s", type, why);
+        warn(process, type, text);
+    }
+}
+
 /* A type that the old code has offered late may still come. */
 static void find_dropped(struct hte_process *process)
 {
@@ -269,6 +283,10 @@ static void find_dropped(struct hte_process *process)
         const struct hte_offer *same;
 
         HASH_FIND_STR(process->offers, old->name, same);
+        if (same == NULL && old->late) {
+            note_unchecked(process, old->name,
+                           "the program hosts it only after it is ready");
+        }
         if (same != NULL || old->late) {
             continue;
         }
@@ -287,10 +305,20 @@ void hte_offers_prepare(struct hte_process *process)
 {
     for (struct hte_offer *offer = process->offers;
          offer != NULL && !process->failed; offer = offer->hh.next) {
-        if (check(offer) && type_of(offer) != NULL) {
-            check_storage(offer, type_of(offer));
-            (void)review(offer);
+        if (!check(offer)) {
+            continue;
         }
+        if (type_of(offer) == NULL) {
+            note_unchecked(process, offer->name,
+                           "this node does not host it yet");
+            continue;
+        }
+        if (offer->form == NULL) {
+            note_unchecked(process, offer->name,
+                           "the new code does not describe it");
+        }
+        check_storage(offer, type_of(offer));
+        (void)review(offer);
     }
     find_dropped(process);
 }
