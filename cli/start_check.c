@@ -20,7 +20,9 @@
 
 static ht_err start_entities(ht_node *node, const ht_config_file *file)
 {
-    return ht_entity_start(node, ht_config_get(file, &ht_entity_part));
+    void *part = NULL;
+
+    return ht_entity_part.start(node, file, &part);
 }
 
 /* They run in the order of a start, on a node without listeners and peers. */

@@ -4,8 +4,10 @@
  * [entities] of the configuration file, and starts the node's entity manager
  * with those settings. */
 #include <hardtack/entity.h>
+#include <hardtack/kv.h>
 #include <hardtack/layer.h>
 
+#include "addons/entity/data/data.h"
 #include "addons/entity/settings.h"
 
 static const ht_section sections[] = {
@@ -17,12 +19,27 @@ static const ht_section sections[] = {
     {.name = NULL},
 };
 
+/* A check of the file starts no store and hosts no type, so data/watch.c would
+ * not notice this.  With a database, the types may all be stored there. */
+static bool bypasses_store(const ht_config_file *file)
+{
+    const ht_entity_config *config = ht_config_get(file, &ht_entity_part);
+    const ht_kv_config *kv = ht_config_get(file, &ht_kv_part);
+
+    return config != NULL && config->alone && kv != NULL &&
+           kv->directory != NULL &&
+           ht_config_next(file, "postgres", NULL) == NULL;
+}
+
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
     (void)ret_part;
     /* The parent's settings apply, and the parent need not use entities. */
     if (ht_is_subprocess(node)) {
         return HT_OK;
+    }
+    if (bypasses_store(file)) {
+        hte_warn_of_unused_store(node);
     }
     return ht_entity_start(node, ht_config_get(file, &ht_entity_part));
 }

@@ -64,3 +64,13 @@ def the_commands_cause_no_warning(scene):
     node.run("call", "group:calculators", "Add", "{}", "--key", "k")
     node.stop()
     equal("HT-INVALID" in node.log(), False)
+
+
+@scenario
+def alone_warns_beside_a_store(scene):
+    cookie = "--cookie-file", scene.make_cookie()
+    store, warning = "[kv]\ndirectory = data\nmembers = a@node1.example\n", "entities are only in memory"
+    for text, count in ("", 0), (store, 1):
+        equal(check(scene, text, *cookie, "--entities-alone").err.count(warning), count)
+    equal(check(scene, store, *cookie).err.count(warning), 0)
+    scene.node("a", *NAMED, *cookie, "--entities-alone", config=scene.path("a.conf")).logged(warning)

@@ -132,6 +132,8 @@ void hte_state_rewritten(struct hte_type *type,
 /* Marks the JSON copies that await a migration, and warns of the types that
  * have states but no host. */
 void hte_watch_tick(struct hte_manager *manager);
+/* Warns once that `alone` bypasses the store.  Any thread may call it. */
+void hte_warn_of_unused_store(ht_node *node);
 
 /* ---- write.c ------------------------------------------------------------- */
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* watch.c - points out stored data that would otherwise mislead without a word:
- * the JSON copies of states that await a migration, and the states of a type
- * that no node hosts. */
+ * the JSON copies of states that await a migration, the states of a type
+ * that no node hosts, and those that the setting `alone` keeps apart. */
 #include "addons/entity/data/data.h"
 #include "addons/entity/data/review.h"
 #include "addons/entity/host/host.h"
+#include "addons/store/kv/request/client.h"
 
 #define LOOK_MS 1000
 /* A host that restarts is usually back after fewer looks. */
@@ -148,6 +149,37 @@ static void watch_hosts(struct hte_type *type)
     }
 }
 
+/* ---- the setting alone --------------------------------------------------- */
+
+void hte_warn_of_unused_store(ht_node *node)
+{
+    ht_log_mistake_once(node, "ht_entity_config",
+                        "with alone, entities are only in memory, and not in "
+                        "this node's store; remove alone");
+}
+
+/* The store may start later than the entities, and a link may come at any time.
+ */
+static void watch_alone(const struct hte_type *type)
+{
+    const struct hte_manager *manager = type->manager;
+    ht_node *node = manager->node;
+    ht_ref hosts[2];
+
+    if (type->spec.storage == &hte_memory_storage &&
+        ht_group_local_members(node, HTI_KV_SCOPE, manager->store, NULL, 0) >
+            0) {
+        hte_warn_of_unused_store(node);
+    }
+    if (ht_group_members(node, HT_ENTITIES, type->name, hosts, 2) >= 2 &&
+        hosts[0].node != hosts[1].node) {
+        ht_log_mistake_once(
+            node, type->name,
+            "another node also hosts this type, and with alone each has its "
+            "own copy of every entity; remove alone, and use a store");
+    }
+}
+
 void hte_watch_tick(struct hte_manager *manager)
 {
     if (!manager->hosts || !manager->current ||
@@ -164,6 +196,8 @@ void hte_watch_tick(struct hte_manager *manager)
         }
         if (!manager->config.alone) {
             watch_hosts(type);
+        } else if (type->hosted) {
+            watch_alone(type);
         }
     }
 }

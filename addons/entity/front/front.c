@@ -486,7 +486,7 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     struct hte_pending_call *pending;
 
     if (hte_id_of(message->name) == NULL) {
-        hte_caller_answer(manager, caller, HT_ENOPROC,
+        hte_caller_answer(manager, message, caller, HT_ENOPROC,
                           hti_bytes_of("no entity can have this name"));
         return NULL;
     }
@@ -496,7 +496,7 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
         message->age_ms == 0 && caller->deadline_ms != UINT64_MAX &&
         is_host_full(call_queue)) {
         manager->refused++;
-        hte_caller_answer(manager, caller, HT_EOVERLOAD,
+        hte_caller_answer(manager, message, caller, HT_EOVERLOAD,
                           hti_bytes_of(HTE_FULL_TEXT));
         return NULL;
     }
@@ -506,7 +506,7 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     if (pending == NULL) {
         manager->refused++;
         hte_caller_answer(
-            manager, caller, HT_EOVERLOAD,
+            manager, message, caller, HT_EOVERLOAD,
             hti_bytes_of("this node keeps too many calls to entities"));
         return NULL;
     }
@@ -533,7 +533,7 @@ void hte_front_offer(struct hte_manager *manager,
                   ? HT_OK
                   : HT_EOVERLOAD;
     }
-    hte_caller_answer(manager, caller, err, hti_bytes_of(""));
+    hte_caller_answer(manager, message, caller, err, hti_bytes_of(""));
 }
 
 /* ---- time ---------------------------------------------------------------- */

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "addons/entity/form/stamp.h"
+#include "addons/entity/instance/mistakes.h"
 #include "addons/entity/storage/storage.h"
 #include "base/data/bytes.h"
 #include "base/data/table.h"
@@ -65,6 +66,12 @@ struct instance {
     RB_HEAD(posted_names, posted) named;
     uint64_t token, last_post;
     size_t state_bytes, posts_bytes;
+    /* An actor that `compares` keeps the hash of the state that the manager
+     * has, and checks it at its end.  The hash is 0 if the last of its `writes`
+     * was not sampled. */
+    uint64_t stored_hash;
+    uint32_t writes;
+    bool compares;
     uint32_t posts_count, open_calls, kept_count;
     bool interleave, woken, changed, waiting;
     bool failed_in_init; /* by ht_actor_fail(), so terminate still runs */
@@ -132,6 +139,11 @@ static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
     if (reply->err == HT_ETIMEDOUT && !instance->interleave) {
         abandon(instance, reply->err,
                 hti_bytes_of("the handler has not answered"));
+        /* A handler that still waits for something has not forgotten its reply.
+         */
+        if (instance->kept_count == 0 && !ht_is_waiting(self)) {
+            hte_warn_of_no_reply(self, instance->name);
+        }
     }
 }
 
@@ -175,15 +187,44 @@ static struct hte_letter *pack_state(const struct instance *instance)
     return stamped;
 }
 
-static void collect(const ht_actor *self, struct instance *instance)
+/* Returns 0 for NULL. */
+static uint64_t hash_of(const struct hte_letter *state)
+{
+    return state != NULL ? hti_hash_alike(state->data.data, state->data.len, 0)
+                         : 0;
+}
+
+static uint64_t hash_state(const struct instance *instance)
+{
+    struct hte_letter *letter = pack_state(instance);
+    uint64_t hash = hash_of(letter);
+
+    ht_letter_free(letter);
+    return hash;
+}
+
+static void collect_state(ht_actor *self, struct instance *instance)
+{
+    struct hte_letter *letter = pack_state(instance);
+
+    if (letter != NULL) {
+        hte_warn_if_unreadable(self, instance->name, instance->descriptor,
+                               hte_bytes(letter->data));
+    }
+    instance->stored_hash =
+        instance->compares && hte_is_sampled(instance->writes++)
+            ? hash_of(letter)
+            : 0;
+    instance->state_bytes = letter != NULL ? letter->data.len : 0;
+    add(instance, &instance->changes, letter);
+}
+
+static void collect(ht_actor *self, struct instance *instance)
 {
     bool waiting = instance->kept_count > 0 || ht_is_waiting(self);
 
     if (instance->changed) {
-        struct hte_letter *letter = pack_state(instance);
-
-        instance->state_bytes = letter != NULL ? letter->data.len : 0;
-        add(instance, &instance->changes, letter);
+        collect_state(self, instance);
     }
     if (waiting != instance->waiting) {
         add(instance, &instance->others,
@@ -388,6 +429,10 @@ static ht_err run_init(ht_actor *self, struct instance *instance)
 
     instance->woken = err == HT_OK;
     instance->failed_in_init = ht_has_failed(self);
+    /* What init does is not lost, because it is done at each wake. */
+    if (instance->compares && instance->woken && !instance->failed_in_init) {
+        instance->stored_hash = hash_state(instance);
+    }
     return err;
 }
 
@@ -589,9 +634,40 @@ static void instance_free(struct instance *instance)
     free(instance);
 }
 
+/* Returns whether the manager has all changes that the program has announced.
+ */
+static bool has_sent_all(const struct instance *instance)
+{
+    return !instance->changed && STAILQ_EMPTY(&instance->changes);
+}
+
+/* Runs the program's terminate.  An actor that is cut short drops its changes
+ * on purpose, so only one that is_settled is warned. */
+static void end_program(ht_actor *self,
+                        struct instance *instance,
+                        const ht_exit *why,
+                        bool is_settled)
+{
+    uint64_t hash =
+        is_settled && instance->stored_hash != 0 ? hash_state(instance) : 0;
+
+    if (hash != 0 && hash != instance->stored_hash) {
+        hte_warn_of_unstored(self, instance->name);
+    }
+    if (instance->program->terminate != NULL) {
+        instance->program->terminate(self, why);
+    }
+    if (is_settled && !has_sent_all(instance)) {
+        hte_warn_of_late_change(self, instance->name);
+    }
+}
+
 static void on_terminate(ht_actor *self, const ht_exit *why)
 {
     struct instance *instance = (struct instance *)ht_layer_of(self);
+    bool is_settled = instance->end->err == HT_OK &&
+                      why->kind != HT_EXIT_FAILED &&
+                      instance->open_calls == 0 && has_sent_all(instance);
 
     if (why->kind != HT_EXIT_SHUTDOWN &&
         !(instance->has_migrated && why->kind == HT_EXIT_NORMAL)) {
@@ -603,8 +679,8 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
         why->kind == HT_EXIT_FAILED) {
         instance->end->kind = HTE_NOT_WOKEN;
     }
-    if (instance->woken && instance->program->terminate != NULL) {
-        instance->program->terminate(self, why);
+    if (instance->woken) {
+        end_program(self, instance, why, is_settled);
     }
     ht_set_layer(self, NULL);
     tell_manager(self, instance, instance->end);
@@ -627,6 +703,8 @@ static struct instance *instance_new(ht_ref manager,
                                       .version = type->version,
                                       .migration = type->migration,
                                       .only_migrates = spec->only_migrates,
+                                      .compares = type->state != NULL &&
+                                                  hte_is_sampled(spec->wakes),
                                       .manager = manager,
                                       .to_manager = spec->to_manager,
                                       .token = spec->token,

@@ -154,6 +154,7 @@ struct hte_instance_spec {
     const ht_entity_type *type;
     const char *id;
     uint64_t token, last_post;
+    uint64_t wakes; /* how many of the type's entities have woken before */
     void *entity;
     ht_err (*to_manager)(ht_actor *manager, void *letters);
     bool only_migrates; /* hte_instance_try() sets it */

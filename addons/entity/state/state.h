@@ -399,6 +399,8 @@ struct hte_manager {
     struct hte_queue stalled;
     size_t pending_bytes, casts;
     _Atomic uint64_t pending_calls, refused, expired, dropped, in_doubt;
+    /* These limit the log lines for dropped casts (work/pending.c). */
+    uint64_t dropped_logged, next_cast_line_ms;
     /* Counts the calls that were not begun because nobody waited for them. */
     _Atomic uint64_t skipped;
     struct hte_route *routes; /* by the host's name */

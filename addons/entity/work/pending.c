@@ -11,6 +11,8 @@
 
 /* The front remembers for this long how many calls a full host has taken. */
 #define FULL_MS 1000
+/* This is the shortest time between two log lines for failed casts. */
+#define CAST_LINE_MS 200
 
 void hte_call_queue_mark(struct hte_call_queue *call_queue)
 {
@@ -96,7 +98,34 @@ tell_error(struct hte_manager *manager, ht_call call, ht_err err, ht_bytes data)
     (void)ht_reply_error(manager->self, call, err, reason);
 }
 
+/* A cast has no caller, so its error is counted and logged. */
+static void note_cast(struct hte_manager *manager,
+                      const Request *message,
+                      ht_err err,
+                      ht_bytes data)
+{
+    char reason[HTE_KEY_MAX];
+
+    if (err == HT_OK) {
+        return;
+    }
+    manager->dropped++;
+    if (hte_now(manager) < manager->next_cast_line_ms) {
+        return;
+    }
+    (void)hti_utf8_copy(reason, sizeof(reason), data.len > 0 ? data.data : "",
+                        data.len);
+    ht_node_log(
+        manager->node, HT_LOG_WARN, "HT-ENTITY-CAST-FAILED",
+        "entity=%s method=%s err=%s text=%s left_out=%llu", message->name,
+        message->method, ht_errname(err), reason,
+        (unsigned long long)(manager->dropped - manager->dropped_logged - 1));
+    manager->dropped_logged = manager->dropped;
+    manager->next_cast_line_ms = hte_now(manager) + CAST_LINE_MS;
+}
+
 void hte_caller_answer(struct hte_manager *manager,
+                       const Request *message,
                        const struct hte_caller *caller,
                        ht_err err,
                        ht_bytes data)
@@ -110,7 +139,7 @@ void hte_caller_answer(struct hte_manager *manager,
     /* A caller of another node does not wait for the answers of others. */
     sender = ht_send_as(ht_sender_id(~caller->from.pid));
     if (caller->call.id == 0) {
-        manager->dropped += err != HT_OK;
+        note_cast(manager, message, err, data);
     } else if (err == HT_OK && caller->wrapped) {
         tell_wrapped(manager, caller->call, data);
     } else if (err == HT_OK) {
@@ -125,8 +154,8 @@ void hte_pending_finish(struct hte_pending_call *pending,
                         ht_err err,
                         ht_bytes data)
 {
-    hte_caller_answer(pending->call_queue->manager, &pending->caller, err,
-                      data);
+    hte_caller_answer(pending->call_queue->manager, &pending->message,
+                      &pending->caller, err, data);
     hte_pending_free(pending);
 }
 

@@ -47,6 +47,7 @@ void hte_pending_release(void *arg);
 /* Gives the caller its result.  HT_ETIMEDOUT is left to the caller's own timer.
  */
 void hte_caller_answer(struct hte_manager *manager,
+                       const Request *message,
                        const struct hte_caller *caller,
                        ht_err err,
                        ht_bytes data);

@@ -317,8 +317,8 @@ void hte_request_end(struct hte_entity *e,
     request->answer.err = letter != NULL ? letter->err : HT_EFAILED;
     request->answer.data =
         letter != NULL &&
-                (request->kind != KIND(POST) || letter->err != HT_OK) &&
-                request->kind != KIND(CAST)
+                ((request->kind != KIND(POST) && request->kind != KIND(CAST)) ||
+                 letter->err != HT_OK)
             ? letter->data
             : (ProtobufCBinaryData){0};
     hte_request_set_stage(e, request, &e->held);

@@ -26,6 +26,7 @@ const struct hte_agent_spec hte_real_agent = {.name = "hardtack.agent",
 struct hosted {
     UT_hash_handle hh;
     ht_entity_type spec;
+    uint64_t wakes;
     char name[HTE_TYPE_MAX + 1];
 };
 
@@ -33,7 +34,7 @@ struct hosted {
 struct awake {
     UT_hash_handle hh;
     uint64_t handle;
-    const struct hosted *type;
+    struct hosted *type;
     ht_ref actor;
     /* The letters of ht_entity_kept() have pointers, so they stay here.  The
      * manager gets empty copies, and returns those in the same order. */
@@ -80,10 +81,9 @@ static void tell_manager(const struct agent *agent, struct hti_bytes *record)
     }
 }
 
-static const struct hosted *find_type(const struct agent *agent,
-                                      const char *name)
+static struct hosted *find_type(const struct agent *agent, const char *name)
 {
-    const struct hosted *type;
+    struct hosted *type;
 
     HASH_FIND_STR(agent->types, name, type);
     if (type == NULL) {
@@ -197,6 +197,7 @@ static void wake(struct agent *agent, struct hti_cursor *in)
     awake->handle = hti_get_u64(in);
     awake->type = find_type(agent, hte_get_text(in, HTE_TYPE_MAX));
     spec.type = &awake->type->spec;
+    spec.wakes = awake->type->wakes++;
     spec.id = hte_get_text(in, HTE_NAME_MAX);
     spec.token = hti_get_u64(in);
     spec.last_post = hti_get_u64(in);

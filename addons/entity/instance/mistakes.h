@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mistakes.h - warns of the mistakes by which an entity's code loses data.  A
+ * node logs each of them once for each type.  In all these functions, name is
+ * the entity's TYPE/ID.
+ *
+ * Thread: the entity's actor. */
+#ifndef HTE_ENTITY_INSTANCE_MISTAKES_H
+#define HTE_ENTITY_INSTANCE_MISTAKES_H
+
+#include <hardtack/entity.h>
+#include <protobuf-c/protobuf-c.h>
+
+/* Returns whether a check is made the nth time that it could be.  A test sees
+ * every mistake, and a long run hardly pays for the checks. */
+static inline bool hte_is_sampled(uint64_t n)
+{
+    return n < 100 || n % 64 == 0;
+}
+
+/* Warns if no reader but C could decode the packed state. */
+void hte_warn_if_unreadable(ht_actor *self,
+                            const char *name,
+                            const ProtobufCMessageDescriptor *descriptor,
+                            ht_bytes packed);
+void hte_warn_of_unstored(ht_actor *self, const char *name);
+void hte_warn_of_late_change(ht_actor *self, const char *name);
+void hte_warn_of_no_reply(ht_actor *self, const char *name);
+
+#endif /* HTE_ENTITY_INSTANCE_MISTAKES_H */
