@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Casts to destinations on one node, with and without waiting for room. */
+#include <hardtack/pool.h>
 #include <hardtack/wait.h>
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/sched/fiber.h"
+#include "actor/send/put.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"
@@ -93,6 +95,44 @@ TEST(test_the_sender_waits_and_nothing_is_dropped)
     TRACER_CHECK(&sender, "HT_OK HT_OK HT_OK ");
     TRACER_CHECK(&full, "a() b() c() d() e() ");
     CHECK(ht_ref_equal(full.from, sender.ref) && ht_node_dropped(node) == 0);
+}
+
+static ht_err sleep_for_good(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    (void)!ht_sleep(self, HT_INFINITE);
+    return HT_OK;
+}
+
+TEST(test_the_sender_learns_that_a_full_pool_has_ended)
+{
+    static const ht_behavior worker = {.handle = sleep_for_good};
+    ht_pool_spec pool = {.worker = {.behavior = &worker, .waits = true},
+                         .workers = 1};
+
+    to = (ht_dest){0};
+    CHECK_OK(ht_spawn(node,
+                      &(ht_actor_spec){.behavior = &ht_pool,
+                                       .arg = &pool,
+                                       .mailbox_messages_max = 1},
+                      &to.ref));
+    send_from(&sender, "cd");
+    TRACER_CHECK(&sender, "HT_OK ");
+    CHECK_OK(ht_stop(node, to.ref, NULL));
+    host_run(&host);
+    TRACER_CHECK(&sender, "HT_ENOPROC ");
+}
+
+/* A sender may be preempted between its lookup and its put. */
+TEST(test_an_actor_that_has_drained_since_its_lookup_accepts_nothing)
+{
+    ht_actor *found = hti_actor_find(node, roomy.ref.pid);
+    struct hti_item item = {.kind = HTI_ITEM_MESSAGE};
+
+    CHECK_OK(ht_drain(node, roomy.ref));
+    host_run(&host);
+    CHECK_ERR(hti_put(found, roomy.ref.pid, &item, 0, NULL), HT_ENOPROC);
+    CHECK(found->load == 0);
 }
 
 TEST(test_after_a_timeout_the_message_is_not_sent)
