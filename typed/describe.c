@@ -75,6 +75,57 @@ static void describe_field(struct types *types,
                      : 0;
 }
 
+/* An enum of proto2 that declares no default has its first value. */
+static bool has_default(const ProtobufCFieldDescriptor *field)
+{
+    return (field->label == PROTOBUF_C_LABEL_OPTIONAL ||
+            field->label == PROTOBUF_C_LABEL_REQUIRED) &&
+           (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0 &&
+           (field->default_value != NULL ||
+            field->type == PROTOBUF_C_TYPE_ENUM);
+}
+
+/* Packs a new message as if the field were its only one, and were required. */
+static ProtobufCBinaryData
+pack_default(struct hti_arena *memory,
+             const ProtobufCMessageDescriptor *message,
+             ProtobufCFieldDescriptor field)
+{
+    ProtobufCMessage *empty = hti_arena_message(memory, message);
+    ProtobufCMessageDescriptor alone = *message;
+    ProtobufCBinaryData packed = {0};
+
+    if (empty == NULL) {
+        return packed;
+    }
+    field.label = PROTOBUF_C_LABEL_REQUIRED;
+    alone.fields = &field;
+    alone.n_fields = 1;
+    empty->descriptor = &alone;
+    packed.data =
+        hti_arena_alloc(memory, protobuf_c_message_get_packed_size(empty));
+    if (packed.data != NULL) {
+        packed.len = protobuf_c_message_pack(empty, packed.data);
+    }
+    empty->descriptor = message;
+    return packed;
+}
+
+static void describe_default(struct hti_arena *memory,
+                             const ProtobufCMessageDescriptor *message,
+                             const ProtobufCFieldDescriptor *field,
+                             Hardtack__Admin__Field *out)
+{
+    if ((field->flags & HTI_FIELD_HAS_TRAITS) != 0) {
+        if (field->reserved3 != NULL) {
+            out->packed_default =
+                *(const ProtobufCBinaryData *)field->reserved3;
+        }
+    } else if (has_default(field)) {
+        out->packed_default = pack_default(memory, message, *field);
+    }
+}
+
 static void describe_message(struct types *types,
                              const ProtobufCMessageDescriptor *message,
                              Hardtack__Admin__Description *description)
@@ -93,6 +144,11 @@ static void describe_message(struct types *types,
 
         if (field != NULL) {
             describe_field(types, &message->fields[i], field);
+        }
+        /* A stored form has only a hash of each default. */
+        if (field != NULL && !types->with_meanings) {
+            describe_default(types->memory, message, &message->fields[i],
+                             field);
         }
     }
 }

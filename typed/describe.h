@@ -39,7 +39,8 @@ hti_admin_describe_stored(struct hti_arena *memory,
 #define HTI_FIELD_HAS_MEANING (1u << 30)
 /* If a field has this flag, its `reserved2` is a text that stands for its
  * default, and its `reserved_flags` has the traits below.  Only Python's types
- * set it.  Stored forms contain these bits, and defaults.py repeats them. */
+ * set it.  Stored forms contain these bits, and defaults.py repeats them.
+ * Its `reserved3` is NULL, or points to its Field.packed_default. */
 #define HTI_FIELD_HAS_TRAITS (1u << 29)
 #define HTI_TRAIT_NO_DEFAULT 1u
 #define HTI_TRAIT_NULLABLE   2u

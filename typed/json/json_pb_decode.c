@@ -264,10 +264,25 @@ static ht_err get_field(struct json_pb *ctx,
     return err;
 }
 
+/* A declared default that JSON cannot express must not fail the message. */
 json_t *hti_json_pb_default(struct json_pb *ctx, const FIELD *field)
 {
-    return field->repeated ? json_array()
-                           : value_json(ctx, field, 0, (ht_bytes){NULL, 0});
+    struct hti_pb_in in = hti_pb_open(
+        (ht_bytes){field->packed_default.data, field->packed_default.len});
+    ht_bytes bytes = {NULL, 0};
+    uint64_t bits = 0;
+    uint32_t key;
+
+    if (field->repeated) {
+        return json_array();
+    }
+    if (in.p != in.end && field->type != HARDTACK__ADMIN__TYPE__MESSAGE &&
+        hti_pb_key(&in, &key) && get_raw(&in, key & 7, &bits, &bytes) &&
+        (field->type != HARDTACK__ADMIN__TYPE__STRING ||
+         hti_utf8_valid(bytes.data, bytes.len))) {
+        return value_json(ctx, field, bits, bytes);
+    }
+    return value_json(ctx, field, 0, (ht_bytes){NULL, 0});
 }
 
 /* Gives a field its default, unless it is a message or in a oneof.  The

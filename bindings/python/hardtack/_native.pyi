@@ -40,6 +40,7 @@ _Field: TypeAlias = tuple[
     str,
     int,
     str,
+    tuple[Any, bytes] | None,
 ]
 # kind, node, name, arguments
 _Remote: TypeAlias = tuple[str, str | None, str | None, bytes, bool]

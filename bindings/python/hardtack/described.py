@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds a service from the description that a node gives, or from protobuf's descriptors."""
 
+import contextlib
 import dataclasses
 import functools
 import importlib
@@ -24,6 +25,7 @@ class FieldRow:
     packed: Annotated[bool, Field(6)]
     oneof: Annotated[uint32, Field(7)]
     type_name: Annotated[str, Field(8)]
+    packed_default: Annotated[bytes, Field(11)] = b""
 
 
 @dataclasses.dataclass
@@ -103,7 +105,7 @@ def _is_box(row: MessageRow, rows: dict[str, MessageRow]) -> bool:
 
 
 def _field(row: FieldRow, owner: MessageRow, rows: dict[str, MessageRow], types: dict[str, Any]) -> FieldType:
-    """As in JSON, an absent message or field of a oneof is left out, and other fields are zero."""
+    """As in JSON, an absent message or field of a oneof is left out, and other fields have their default."""
     kind = schema.KINDS[row.type - 1]
     label = "repeated" if row.repeated else "required" if row.required else "optional"
     flags = _native.LENIENT | (_native.PACKED if row.packed else 0)
@@ -116,7 +118,12 @@ def _field(row: FieldRow, owner: MessageRow, rows: dict[str, MessageRow], types:
         marked = row.name.removesuffix(schema.MARKER_SUFFIX)
         may_be_empty = (f.repeated or f.oneof or f.type_name for f in owner.fields if f.name == marked)
         flags |= _native.MARKER if any(may_be_empty) else 0
-    return FieldType(row.name, row.number, kind, label, flags, types.get(row.type_name), row.oneof)
+    field = FieldType(row.name, row.number, kind, label, flags, types.get(row.type_name), row.oneof)
+    if row.packed_default and kind != "message" and not row.repeated:
+        with contextlib.suppress(ValueError):  # The default of a string need not be UTF-8.
+            alone = MessageType(owner.name).define([field])
+            field.declared = _native.decode(alone.native, row.packed_default).get(row.name), row.packed_default
+    return field
 
 
 def _messages(description: Description) -> dict[str, MessageType]:
@@ -149,7 +156,7 @@ _PROTOBUF_KINDS = (
 def _protobuf_field(field: Any) -> FieldRow:
     inner, oneof = field.message_type or field.enum_type, field.containing_oneof
     modern = hasattr(field, "is_repeated")
-    return FieldRow(
+    row = FieldRow(
         field.name,
         field.number,
         schema.KINDS.index(_PROTOBUF_KINDS[field.type - 1]) + 1,
@@ -159,6 +166,12 @@ def _protobuf_field(field: Any) -> FieldRow:
         oneof=oneof.index + 1 if oneof else 0,
         type_name=inner.full_name if inner else "",
     )
+    if not (row.repeated or oneof or field.message_type):
+        with contextlib.suppress(ValueError):  # The default of a string need not be UTF-8.
+            if field.default_value:
+                alone = _protobuf_class(field.containing_type)(**{field.name: field.default_value})
+                row.packed_default = alone.SerializePartialToString()
+    return row
 
 
 def _protobuf_messages(roots: Iterable[Any]) -> dict[str, MessageType]:

@@ -125,6 +125,7 @@ class FieldType:
     # The check of a changed type compares these two; see defaults.py.
     traits: int = 0
     default: str = ""
+    declared: tuple[Any, bytes] | None = None  # the default of a .proto file, as a value and as a packed field
 
 
 class MessageType:
@@ -179,6 +180,7 @@ class MessageType:
                 f.meaning,
                 f.traits,
                 f.default,
+                f.declared,
             )
             for i, f in enumerate(ordered)
         )

@@ -181,6 +181,9 @@ static PyObject *get_plain(struct decoder *d,
          (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)) {
         return Py_NewRef(Py_None);
     }
+    if (type->fields[i].declared != NULL && !is_present(field, message)) {
+        return Py_NewRef(type->fields[i].declared);
+    }
     return get(d, field, hti_field_member(message, field));
 }
 

@@ -117,17 +117,37 @@ static bool set_inner(htpy_descriptor *field, PyObject *inner)
     return true;
 }
 
+/* pair is None, or the default's value and its packed form. */
+static bool
+set_declared(htpy_descriptor *pb, struct htpy_field *field, PyObject *pair)
+{
+    Py_ssize_t len;
+
+    if (pair == Py_None) {
+        return true;
+    }
+    if (!PyArg_ParseTuple(pair, "Oy#", &field->declared,
+                          &field->packed_default.data, &len)) {
+        return false;
+    }
+    Py_INCREF(pair); /* A type is never freed. */
+    field->packed_default.len = (size_t)len;
+    pb->reserved3 = &field->packed_default;
+    return true;
+}
+
 static bool define_field(const struct tables *t, unsigned i, PyObject *row)
 {
     htpy_descriptor *pb = &t->pb[i];
     struct htpy_field *field = &t->fields[i];
     int oneof, marker, number;
     unsigned type, label, traits;
-    PyObject *inner, *conversion, *meaning, *fallback;
+    PyObject *inner, *conversion, *meaning, *fallback, *declared;
 
-    if (!PyArg_ParseTuple(row, "UiIIIiiOOUIU", &field->name, &number, &type,
+    if (!PyArg_ParseTuple(row, "UiIIIiiOOUIUO", &field->name, &number, &type,
                           &label, &field->flags, &oneof, &marker, &inner,
-                          &conversion, &meaning, &traits, &fallback) ||
+                          &conversion, &meaning, &traits, &fallback,
+                          &declared) ||
         (conversion != Py_None &&
          !PyArg_ParseTuple(conversion, "OO", &field->dump, &field->load))) {
         return false;
@@ -159,7 +179,8 @@ static bool define_field(const struct tables *t, unsigned i, PyObject *row)
         pb->descriptor = keep_text(meaning);
         pb->flags |= pb->descriptor != NULL ? HTI_FIELD_HAS_MEANING : 0;
     }
-    return pb->name != NULL && pb->reserved2 != NULL && set_inner(pb, inner);
+    return pb->name != NULL && pb->reserved2 != NULL && set_inner(pb, inner) &&
+           set_declared(pb, field, declared);
 }
 
 static void sort_by_name(const struct tables *t)

@@ -63,6 +63,10 @@ struct htpy_field {
     /* These convert the whole value, unless they are NULL or it is None; see
      * hardtack/conversions.py. */
     PyObject *dump, *load;
+    /* The default that a .proto file declares, or NULL, and its
+     * Field.packed_default. */
+    PyObject *declared;
+    ProtobufCBinaryData packed_default;
 };
 
 struct htpy_type {
