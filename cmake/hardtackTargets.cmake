@@ -97,7 +97,8 @@ function(_hardtack_protos target)
   file(MAKE_DIRECTORY "${out}")
   add_custom_command(OUTPUT ${made} DEPENDS ${paths} VERBATIM
     COMMAND ${CMAKE_COMMAND} -E make_directory "${out}"
-    COMMAND ${HARDTACK_PROTOC} "--plugin=${HARDTACK_PROTOC_GEN_C}" ${options} "--c_out=${out}" ${names})
+    COMMAND ${CMAKE_COMMAND} -E env "HARDTACK_PROTOC_GEN_C=${HARDTACK_PROTOC_GEN_C}"
+      ${HARDTACK_PROTOC} "--plugin=${CMAKE_CURRENT_FUNCTION_LIST_DIR}/protoc-gen-hardtack" ${options} "--hardtack_out=${out}" ${names})
   target_sources(${target} PRIVATE ${made})
   target_include_directories(${target} SYSTEM PUBLIC "$<BUILD_INTERFACE:${out}>")
 endfunction()

@@ -20,7 +20,8 @@ def build_shapes(scene):
     if not os.path.isdir("/usr/include/google/protobuf"):
         raise Skipped("needs libprotobuf-dev")
     files = [file.name for file in compile_protos(*SHAPES)]
-    subprocess.run(["protoc", *SHAPES[:2], "-I/usr/include", "--c_out=" + scene.dir, *files], check=True)
+    subprocess.run(["protoc", *SHAPES[:2], "-I/usr/include", f"--plugin={ROOT}/cmake/protoc-gen-hardtack",
+                    "--hardtack_out=" + scene.dir, *files], check=True)
     subprocess.run(["cc", "-shared", "-fPIC", "-I.", f"-I{ROOT}/include", "-I" + scene.build, "-o", "shapes.so",
                     HERE + "/shapes/shapes.c", *glob.glob(scene.dir + "/**/*.c", recursive=True), "-lprotobuf-c"],
                    cwd=scene.dir, check=True)

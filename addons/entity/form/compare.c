@@ -141,6 +141,24 @@ list_oneof(const struct listing *l, const struct hte_views *v, const Field *was)
     }
 }
 
+/* Returns whether proto3 stores the field's zero by leaving it out. */
+static bool omits_zero(const Field *field)
+{
+    return field != NULL && field->oneof == 0 && !field->optional &&
+           !field->required && !field->repeated && field->type != TYPE(MESSAGE);
+}
+
+/* protobuf-c makes a oneof of one field from proto3's `optional`. */
+static bool is_proto3_optional(const Message *message, const Field *field)
+{
+    size_t members = 0;
+
+    for (size_t i = 0; i < message->n_fields; i++) {
+        members += message->fields[i]->oneof == field->oneof;
+    }
+    return field->oneof != 0 && !field->optional && members == 1;
+}
+
 static void
 list_field(const struct listing *l, const struct hte_views *v, const Field *was)
 {
@@ -165,6 +183,13 @@ list_field(const struct listing *l, const struct hte_views *v, const Field *was)
     if (verdict != HTE_MISREAD) {
         list_values(l, v, was);
         list_traits(l, v, was, next);
+    }
+    if (omits_zero(was) && omits_zero(hte_view_field(&v->now, was->number)) &&
+        is_proto3_optional(v->next.message, next)) {
+        find(l, HTE_WARNED,
+             "the field %s%s has become optional, so a stored zero or empty "
+             "value counts as not set",
+             v->path, was->name);
     }
     if (next->oneof != 0) {
         list_oneof(l, v, was);
