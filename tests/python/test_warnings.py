@@ -5,7 +5,7 @@ import logging
 from unittest import mock
 
 import hardtack
-from support import Case, folder, until
+from support import PATIENCE, Case, folder, until
 
 
 class Picky(hardtack.Actor):
@@ -15,6 +15,18 @@ class Picky(hardtack.Actor):
 
     def ask(self, text: str) -> None:
         raise hardtack.BadArguments(text)
+
+
+class Mailer(hardtack.Actor):
+    @hardtack.cast
+    def send(self) -> None:
+        raise hardtack.Refused("no such address")
+
+    async def ask_itself(self) -> str:
+        try:
+            return await self.node.actor("mailer", Mailer, timeout=0.01).ask_itself()
+        except hardtack.Timeout as error:
+            return str(error)
 
 
 class Broken(hardtack.Actor):
@@ -28,6 +40,17 @@ class Unready(hardtack.Actor):
 
 
 class Warnings(Case):
+    async def test_a_refusal_of_a_cast_is_a_warning(self):
+        node = await self.node()
+        with self.assertLogs("hardtack", logging.WARNING) as logged:
+            await node.actor(node.spawn(Mailer()), Mailer).send.cast()
+            await until(lambda: any("no such address" in line for line in logged.output))
+
+    async def test_an_actor_that_waits_for_itself_is_told_so(self):
+        node = await self.node()
+        mailer = node.actor(node.spawn(Mailer(), name="mailer"), Mailer, timeout=PATIENCE)
+        self.assertIn("a call to itself", await mailer.ask_itself())
+
     async def test_a_refused_cast_is_a_warning_and_a_refused_call_is_not(self):
         node = await self.node()
         node.spawn(Picky(), name="picky")

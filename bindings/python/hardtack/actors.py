@@ -119,6 +119,7 @@ class Shape:
         )
         self.state = schema.EMPTY
         self.defaults: dict[str, Any] = {}
+        self.runs: dict[Any, int] = {}  # how often its entities have woken, and have run each method
         self.sockets: list[
             str
         ] = []  # the attributes of a carried actor that are sockets

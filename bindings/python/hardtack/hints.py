@@ -114,6 +114,10 @@ def of_class(cls: type, wanted: Callable[[str], bool]) -> dict[str, Any]:
     return {name: found[name] for name in owners if name in found and not _is_class_variable(found[name])}
 
 
+def is_annotated(cls: type, name: str) -> bool:
+    return any(name in _written(base, base)[0] for base in cls.__mro__)
+
+
 def of_method(cls: type, attribute: str) -> dict[str, Any]:
     """Returns the hints of a method's result and of its parameters after `self`."""
     owner = next(base for base in cls.__mro__ if attribute in vars(base))

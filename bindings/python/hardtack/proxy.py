@@ -33,6 +33,7 @@ SERVICES_MAX = 4096  # actors whose descriptions a node remembers
 DESCRIBES_MAX, DESCRIBES_OF_NODE_MAX = 768, 256
 CAST_MS, CAST_PAUSE_MAX = 5000, 0.02  # how long a cast waits for room, and its longest pause in seconds
 BUSY, END_OF_STREAM = errors.number(errors.Busy), errors.number(errors.Closed)
+TIMEOUT = errors.number(errors.Timeout)
 CALL = _native.CALL
 BUSY_REF = struct.Struct("8xQ")  # reads the pid of an ht_ref
 FOUND_HERE = (":", "global:")  # begin the targets that are described by the ref which this node finds for them
@@ -112,6 +113,15 @@ class Target:
             return _native.locate(self.link.bridge, self.to)
         except _native.Failure as failure:
             raise errors.from_failure(failure, self.label) from None
+
+    def is_caller(self) -> bool:
+        """Returns whether this is the actor whose handler is running, and which takes one message at a time."""
+        call = current.get()
+        if call is None or call.task is None or call.method.is_stream or call.runner.served.concurrency > 1:
+            return False
+        with contextlib.suppress(errors.Error, ValueError):
+            return self.entity_type is None and self.locate() == self.member(call.runner.ref, None).locate() != b""
+        return False
 
     async def service(self, key: bytes, member_on: bytes | None = None) -> ServiceType:
         """Returns the service of the actor that locate() has found, which is asked only once."""
@@ -326,6 +336,8 @@ class Method:
             raise TypeError(f"{method.name} answers with a stream; use {self._name}.stream()")
         code, data = await target.link.ask(CALL, target.to, method, method.encode_request(args, fields), target.ms)
         if code:
+            if code == TIMEOUT and not data and target.is_caller():
+                data = b"an actor waits for a call to itself, which it cannot handle meanwhile; call the method directly"
             raise await failure(target.link, code, data, f"{method.name} of {target.label}")
         return method.decode_reply(data)
 
@@ -373,7 +385,10 @@ class Method:
 
     def _hardtack_post(self) -> tuple[str, MethodType]:
         if self._target.entity_type is None or self._target.fixed is None or self._type is None:
-            raise TypeError(f"post() needs a method of an entity whose class or service is given, not {self!r}")
+            raise TypeError(
+                f"post() needs a method of an entity whose class or service is given, not {self!r}.  If a .proto file "
+                "describes the entity, give each parameter of the class its number with Annotated[..., hardtack.Field(n)]."
+            )
         return self._target.label, self._type
 
 

@@ -15,7 +15,7 @@ import traceback
 from collections.abc import AsyncGenerator, Callable
 from typing import Any, NamedTuple
 
-from . import _native, errors, show
+from . import _native, errors, show, unstored
 from .actors import Actor, Entity, Served, shape_of
 from .link import INFINITE, Call, Effect, Link, current, hook_of, translated
 from .schema import Ref
@@ -473,7 +473,7 @@ class Runner:
         if is_cancel:
             code, reason = errors.number(errors.Cancelled), ""
         else:
-            is_unheard = getattr(call.method, "is_cast", False) and isinstance(error, errors.BadArguments)
+            is_unheard = getattr(call.method, "is_cast", False)
             code, reason = self._report(error, call.method.attribute, is_unheard)
         # A socket whose callback has failed would be readable again at once.
         is_fatal = type(call.method) is Watch or (self.crashes and _is_fault(call, error))
@@ -527,11 +527,19 @@ class EntityRunner(Runner):
         # The id of the call that was answered last, and that work if it went with the answer.  If the node then
         # reports a cancel of that call, it has stored nothing, and the work must go with the next answer.
         self._waking_sent: tuple[int, _Waking | None] = (0, None)
+        self._is_checked = unstored.is_sampled(self._shape.runs, "wake")
+        self._is_saved = False  # The last call has succeeded, so the object should match _stored.
+        self._before: unstored.Snapshot | None = None  # the object before the running handler, if that is checked
+
+    def _resume_end(self) -> None:
+        if self._is_checked and self._is_saved:
+            unstored.check_end(self.entity, self._stored)
+        super()._resume_end()
 
     def cancel(self, id: int, state: bytes) -> None:
         """The node ignores an answer that was on its way, so the state is loaded again."""
         super().cancel(id, state)
-        self._stored, self._loaded = state, False
+        self._stored, self._loaded, self._is_saved = state, False, False
         if id == self._waking_sent[0]:
             self._waking = self._waking_sent[1]
 
@@ -545,13 +553,18 @@ class EntityRunner(Runner):
     def _begin(self, call: Call) -> None:
         """The program's code runs here, so that its exceptions fail a call."""
         current.set(call)
+        self._is_saved = False
         if not self._constructed:
             self._shape.load(self.entity, self._stored)
+            before = unstored.start_values(self.entity) if self._is_checked and not self._stored else None
             type(self.entity).__init__(self.entity)
+            if before is not None:
+                unstored.check_init(self.entity, before)
             self._constructed = True  # What __init__ has done to the stored attributes does not count.
         if not self._loaded:
             self._load()
         call.effects = list(self._waking.effects) if self._waking else []
+        self._before = unstored.snapshot(self.entity) if unstored.is_sampled(self._shape.runs, call.method) else None
 
     def _load(self) -> None:
         # With the defaults filled in, a call that only reads changes nothing.  But a default that the
@@ -565,6 +578,8 @@ class EntityRunner(Runner):
     async def _wake(self, call: Call) -> None:
         await self._call_hook(self.served.on_start)
         self._waking, self._must_wake = _Waking(self._shape.save(self.entity), list(call.effects or [])), False
+        if self._before is not None:
+            self._before = unstored.snapshot(self.entity)  # on_start() does its work again at each wake.
 
     def _prepare_stop(self) -> bool:
         """on_stop() must not see the changes of a call that has failed."""
@@ -576,6 +591,9 @@ class EntityRunner(Runner):
     def _succeed(self, call: Call, data: bytes) -> None:
         if call.cancelled:
             raise asyncio.CancelledError
+        if self._before is not None:
+            unstored.check_handler(self.entity, self._before)
+            self._before = None
         state, effects = self._shape.save(self.entity), call.effects or []
         resets = [effect[2] for effect in effects if effect[0] == _native.FORGET]
         is_forgotten = bool(resets) and state == resets[-1]
@@ -584,6 +602,7 @@ class EntityRunner(Runner):
         self._finish(call, _native.ANSWER, 0, call.method.reply.native, data, tuple(effects))
         self._stored, self._loaded = (b"", False) if is_forgotten else (state, self._loaded)
         self._waking_sent, self._waking = (call.id, self._waking), None
+        self._is_saved = self._loaded
 
     def _finish(self, call: Call, *how: Any) -> None:
         super()._finish(call, *how)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an entity has changed is stored, or a warning names it once."""
+
+import asyncio
+import dataclasses
+import functools
+import logging
+import uuid
+from typing import ClassVar
+
+import hardtack
+from support import PATIENCE, Case, until
+
+
+class Unstored(Case):
+    async def warnings_of(self, cls):
+        """Calls work() of two entities twice, and ends them.  Returns the warnings that name the class."""
+        node = await self.node(entities_alone=True)
+        with self.assertLogs("hardtack", logging.WARNING) as logged:
+            logging.getLogger("hardtack").warning("the test begins")
+            node.host(cls)
+            for id in "abab":
+                await node.entity(cls, id, timeout=PATIENCE).work()
+            await node.close()
+        return [line for line in logged.output if cls.__qualname__ in line]
+
+    async def test_attributes_that_lack_their_annotation(self):
+        class Cart(hardtack.Entity):
+            articles = []  # noqa: RUF012
+            visits = 0
+
+            def __init__(self):
+                self.counts = {"rum": [0]}
+                self.total: int = 0
+
+            def work(self) -> None:
+                self.articles.append("rum")
+                self.counts["rum"][0] += 1
+                self.total += 1
+                self.visits += 1
+
+        articles, counts, total, visits = sorted(await self.warnings_of(Cart))
+        self.assertRegex(articles, "Cart.articles .* all entities share it")
+        self.assertIn("Cart.counts is changed by a handler, but is not stored.", counts)
+        self.assertIn("Cart.total is not stored, because it is declared only in __init__()", total)
+        self.assertIn("Cart.visits is changed by a handler, but is not stored.", visits)
+
+    async def test_a_start_value_of_init(self):
+        class Account(hardtack.Entity):
+            balance: int
+            debt: int
+
+            def __init__(self):
+                self.balance, self.debt = 100, 0
+
+            def work(self) -> None:
+                self.debt += 1
+
+        (line,) = await self.warnings_of(Account)
+        self.assertIn("Account.balance loses the value that __init__ gives it", line)
+
+    async def test_a_change_after_the_answer(self):
+        class Account(hardtack.Entity):
+            balance: int = 0
+
+            def work(self) -> None:
+                asyncio.get_running_loop().call_soon(setattr, self, "balance", self.balance + 1)
+
+        (line,) = await self.warnings_of(Account)
+        self.assertIn("after its last answer", line)
+
+    async def test_constants_caches_and_connections_get_no_warning(self):
+        @dataclasses.dataclass
+        class Cart(hardtack.Entity):
+            PRICES = dict.fromkeys(range(1000), float("nan"))  # noqa: RUF012
+            seen: ClassVar[list[str]] = []
+            key: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
+            total: int = 0
+
+            def __post_init__(self):
+                self.currency, self.connection, self.waiters, self._cache = "EUR", None, [], {}
+
+            def on_start(self):
+                self.title = f"cart {self.id}"
+
+            @functools.cached_property
+            def rate(self):
+                return 5
+
+            def work(self) -> None:
+                self.total += self.rate
+                self.seen.append(self.id)
+                self._cache[self.total] = 1
+                self.connection = None if self.connection else asyncio.Lock()
+                self.waiters.append(asyncio.Event())
+
+        self.assertEqual(await self.warnings_of(Cart), [])
+
+    async def test_a_cast_to_a_full_entity_is_logged(self):
+        class Journal(hardtack.Entity):
+            text: str = ""
+
+            def fill(self) -> None:
+                self.text = "x" * 800_000
+
+        node = await self.node(entities_alone=True)
+        node.host(Journal)
+        with self.assertLogs("hardtack", logging.WARNING) as logged:
+            await node.entity(Journal, "1").fill.cast()
+            (line,) = await until(lambda: [line for line in logged.output if "HT-ENTITY-CAST-FAILED" in line])
+        self.assertRegex(line, "journal/1.*768 KiB")
