@@ -516,4 +516,19 @@ TEST(test_ready)
     web_close(&w);
 }
 
+TEST(test_the_last_answer_of_a_drain_says_close)
+{
+    struct web w;
+
+    web_open(&w, gate.port);
+    /* A request is always under way, so the connection is never idle. */
+    web_say(&w, "GET /healthz HTTP/1.1\r\n");
+    do {
+        web_say(&w, HOST "\r\nGET /healthz HTTP/1.1\r\n");
+        assert_int_equal(web_answer(&w, answer, sizeof(answer)), 200);
+        ht_gateway_drain(gate.gateway, 1);
+    } while (strstr(answer, "Connection: close") == NULL);
+    web_close(&w);
+}
+
 CHECK_MAIN(setup, teardown)

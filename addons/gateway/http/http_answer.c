@@ -121,6 +121,9 @@ static void put_answer(struct gw_conn *c,
                      "Content-Length: ", hti_decimal(digits, len),
                      "\r\nCache-Control: ", cache_control,
                      headers[0] == '\0' ? "\r\n\r\n" : "\r\n");
+    /* The gateway drains, and it is this client's turn to go. */
+    c->finishing |=
+        c->away_ms != 0 && ht_now_ms(c->gateway->node) >= c->away_ms;
     put_head_lines(c, status, content_type, more);
     if (headers[0] != '\0') {
         gw_conn_put_bytes(c, headers, strlen(headers));

@@ -54,10 +54,17 @@ void gw_http_late(struct gw_conn *c, uint64_t now_ms)
     }
 }
 
+/* The close of a connection that was used a moment ago could cross its next
+ * request.  The answer to that request closes it instead. */
 void gw_http_drain(struct gw_conn *c, uint64_t now_ms)
 {
-    (void)now_ms;
-    if (c->phase == GW_PHASE_REQUEST && c->http == NULL) {
+    const ht_gateway_config *config = c->gateway->config;
+    uint64_t used_ms =
+        c->deadline_ms -
+        (c->asked ? config->idle_ms : config->handshake_timeout_ms);
+
+    if (c->phase == GW_PHASE_REQUEST && c->http == NULL &&
+        now_ms >= used_ms + GW_GO_MS) {
         gw_conn_finish(c);
     }
 }
