@@ -10,8 +10,10 @@
 #include "actor/inspect/inspect.h"
 #include "actor/registry/directory.h"
 #include "actor/run/blocking.h"
+#include "actor/run/work.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/health.h"
+#include "actor/supervise/worker_pool.h"
 
 static uint64_t read_u64(const _Atomic uint64_t *at)
 {
@@ -94,29 +96,21 @@ bool hti_rt_is_quiet(ht_node *node)
     return hti_actors_count(node) == 0;
 }
 
-/* A drain asks again and again.  Each search begins where the last has ended,
- * or it would pass the same idle actors every time. */
 bool hti_rt_is_idle(ht_node *node)
 {
-    uint32_t first = atomic_load(&node->busy_slot), at = first;
-
-    if (slots(node) == 0) {
-        return true;
-    }
-    do {
-        if (!hti_slot_is_idle(hti_slot_at(node, at + 1))) {
-            atomic_store(&node->busy_slot, at);
-            return false;
-        }
-        at = at + 1 < slots(node) ? at + 1 : 0;
-    } while (at != first);
-    return true;
+    return hti_work_is_done(
+        node, HTI_WORK_DUE | HTI_WORK_ABANDONED | HTI_WORK_OF_LAST, true);
 }
 
-void hti_rt_sweep_calls(ht_node *node)
+void hti_rt_sweep_calls(ht_node *node, bool closes)
 {
     for (uint32_t i = 1; i <= slots(node); i++) {
-        hti_answer_ask_to_sweep(hti_slot_at(node, i));
+        const ht_actor *a = hti_slot_at(node, i);
+
+        if (hti_answer_needs_sweep(a)) {
+            hti_answer_sweep(a, closes ? HTI_SWEEP_CLOSE : HTI_SWEEP_LOOK);
+        }
+        hti_pool_sweep(a);
     }
 }
 

@@ -81,8 +81,8 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
     node_init(node, config);
     node->name = hti_alloc(strlen(config->name) + 1);
     node->slots = calloc(HTI_SLOT_CHUNKS_MAX, sizeof(*node->slots));
-    node->active = calloc(HTI_SLOT_CHUNKS_MAX, sizeof(*node->active));
-    if (node->name == NULL || node->slots == NULL || node->active == NULL) {
+    node->quiet = calloc(HTI_SLOT_CHUNKS_MAX, sizeof(*node->quiet));
+    if (node->name == NULL || node->slots == NULL || node->quiet == NULL) {
         goto fail;
     }
     memcpy(node->name, config->name, strlen(config->name) + 1);
@@ -131,6 +131,7 @@ fail:
 void hti_rt_refuse(ht_node *node)
 {
     atomic_store(&node->refusing, true);
+    atomic_store(&node->finishing, false);
 }
 
 /* An endless drain gives the children no time, because the stop after it must
@@ -139,7 +140,8 @@ void hti_rt_drain(ht_node *node, uint32_t timeout_ms)
 {
     atomic_store(&node->drains_until_ms,
                  timeout_ms != HT_INFINITE ? ht_now_ms(node) + timeout_ms : 0);
-    hti_rt_refuse(node);
+    atomic_store(&node->finishing, true);
+    atomic_store(&node->refusing, true);
 }
 
 void hti_rt_stop_by(ht_node *node, uint64_t end_ms)

@@ -2,28 +2,18 @@
 /* run.c - implements the public functions with which a program controls a node
  * that has started.  The program can block until the node is told to stop, tell
  * it to stop, or drive a single-threaded node from its own event loop.  It can
- * also drain the node before a shutdown: the node then refuses new actors and
- * connections, and finishes handling and sending its messages. */
+ * also drain the node before a shutdown (stop.h). */
 #include <hardtack/node.h>
 
 #include <errno.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "actor/run/wait.h"
 #include "base/report/invalid.h"
-#include "cluster/route/flow.h"
-#include "node/net/epmd.h"
-#include "node/net/listener.h"
-#include "node/run.h"
+#include "node/stop.h"
 #include "subprocess/uplink.h"
-
-/* How long after a Leave new work may still come, beside the time that two
- * messages take: whoever has just chosen one of our actors sends to it. */
-#define SETTLE_MS     50
-#define SETTLE_MS_MAX 1000
 
 /* ---- running ------------------------------------------------------------ */
 
@@ -96,43 +86,6 @@ void ht_node_stop(ht_node *node)
 
 /* ---- draining ----------------------------------------------------------- */
 
-void hti_server_stop_listening(struct hti_server *server)
-{
-    if (atomic_exchange(&server->stopped_listening, true)) {
-        return;
-    }
-    for (size_t i = 0; i < server->listeners_count; i++) {
-        hti_listener_stop(&server->listeners[i]);
-    }
-    hti_epmd_stop(server);
-}
-
-static void find_slowest(const ht_peer_info *peer, void *arg)
-{
-    uint64_t *slowest_us = arg;
-
-    if (peer->node != 0 && strcmp(peer->auth, "admin") != 0 &&
-        *slowest_us < peer->rtt_us + 1) {
-        *slowest_us = peer->rtt_us + 1;
-    }
-}
-
-void hti_server_leave_cluster(struct hti_server *server,
-                              uint32_t within_ms,
-                              const char *why)
-{
-    uint64_t slowest_us = 0, settle_ms = 0;
-
-    hti_cluster_leave(server->cluster, within_ms, why);
-    ht_peer_each(server->node, find_slowest, &slowest_us);
-    if (slowest_us != 0) {
-        settle_ms = SETTLE_MS + 2 * slowest_us / 1000;
-    }
-    atomic_store(&server->settled_ms,
-                 ht_now_ms(server->node) +
-                     (settle_ms < SETTLE_MS_MAX ? settle_ms : SETTLE_MS_MAX));
-}
-
 uint32_t ht_node_time_left(const ht_node *node)
 {
     const struct hti_server *server = hti_server_of(node);
@@ -167,41 +120,6 @@ ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms)
     return hti_server_wait(hti_server_of(node), have_left, node, timeout_ms);
 }
 
-/* Entities get at most half of the time.  Returns how much is left. */
-static uint32_t hand_over(ht_node *node, uint32_t timeout_ms)
-{
-    uint64_t began_ms = ht_now_ms(node), took_ms;
-
-    (void)ht_entities_leave_wait(node, timeout_ms / 2);
-    took_ms = timeout_ms == HT_INFINITE ? 0 : ht_now_ms(node) - began_ms;
-    return took_ms < timeout_ms ? timeout_ms - (uint32_t)took_ms : 0;
-}
-
-/* A drain looks this often for open calls whose callers have gone. */
-#define SWEEP_MS 100
-
-struct drain {
-    struct hti_server *server;
-    uint64_t sweeps_ms; /* when it looks next */
-};
-
-/* Check the mailboxes twice: between two checks, a handler may have moved work
- * from a mailbox to an outbox, or the reverse. */
-static bool is_drained(void *arg)
-{
-    struct drain *drain = arg;
-    struct hti_server *server = drain->server;
-
-    if (ht_now_ms(server->node) >= drain->sweeps_ms) {
-        hti_rt_sweep_calls(server->node);
-        drain->sweeps_ms = ht_now_ms(server->node) + SWEEP_MS;
-    }
-    return ht_now_ms(server->node) >= atomic_load(&server->settled_ms) &&
-           hti_rt_is_idle(server->node) &&
-           !hti_flow_has_aside(server->cluster) &&
-           atomic_load(&server->unsent) == 0 && hti_rt_is_idle(server->node);
-}
-
 ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
 {
     struct hti_server *server = hti_server_of(node);
@@ -213,14 +131,12 @@ ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
     if (timeout_ms == 0) {
         timeout_ms = server->settings->c.drain_ms;
     }
-    if (atomic_load(&server->settled_ms) == 0) {
-        hti_server_leave_cluster(server, timeout_ms, "it is drained");
-        timeout_ms = hand_over(node, timeout_ms);
-    }
-    hti_server_stop_listening(server);
-    hti_rt_drain(node, timeout_ms);
-    return hti_server_wait(server, is_drained,
-                           &(struct drain){.server = server}, timeout_ms);
+    return hti_stop_drain(
+        server, &(struct hti_stop_plan){.why = "it is drained",
+                                        .within_ms = timeout_ms,
+                                        .drain_ms = timeout_ms,
+                                        .hand_over_ms = timeout_ms / 2,
+                                        .finish_ms = timeout_ms});
 }
 
 /* ---- single-threaded ---------------------------------------------------- */

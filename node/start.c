@@ -24,8 +24,8 @@
 #include "node/net/listener.h"
 #include "node/os/openssl_exit.h"
 #include "node/platform.h"
-#include "node/run.h"
 #include "node/start.h"
+#include "node/stop.h"
 #include "node/subprocess/child/child.h"
 #include "node/subprocess/child/tell.h"
 #include "node/telemetry/metrics.h"
@@ -467,6 +467,7 @@ static void wind_down(struct hti_server *server)
     if (server->cluster == NULL) {
         return;
     }
+    hti_stop_conclude(server);
     hti_child_leave(server->child);
     atomic_store(&server->linger_until_ns, linger_until_ns(server));
     hti_cluster_stop(server->cluster);
@@ -495,6 +496,7 @@ static void server_free(struct hti_server *server)
     /* Blocking jobs may still send and call through the cluster, and their
      * time-outs need the loops.  So end the jobs first. */
     if (server->node != NULL) {
+        hti_stop_hooks_run(server, HT_STOP_ENDED, 0); /* if no loop has run */
         hti_rt_stop_pool(server->node);
     }
     hti_child_stop(server->child);

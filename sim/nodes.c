@@ -7,6 +7,7 @@
 
 #include "node/server/server.h"
 #include "node/start.h"
+#include "node/stop.h"
 #include "sim/drive.h"
 #include "sim/net.h"
 
@@ -314,6 +315,7 @@ void sim_stop(struct sim *sim, unsigned node)
     n->frozen_ms = 0;
     stop_program(n);
     end_actors(n);
+    hti_stop_conclude(hti_server_of(n->node));
     hti_cluster_stop(n->cluster);
     sim_net_flush(sim);
     sim_net_drop_node(sim, node, true);

@@ -31,7 +31,8 @@ struct hti_answer {
     /* The caller behind a layer waits this long after hti_answer_due(). */
     uint16_t margin_ms;
     bool open;
-    bool detached;                /* Its handler has called ht_call_detach(). */
+    bool is_early : 1;            /* see HTI_SWEEP_NOTE */
+    bool detached : 1;            /* Its handler has called ht_call_detach(). */
     struct hti_deadline deadline; /* armed by hti_answer_keep() */
 };
 
@@ -62,10 +63,22 @@ void hti_answer_keep(ht_actor *actor, ht_call call);
 /* Arranges that each open call without a deadline is closed when its caller
  * stops waiting. */
 void hti_answer_heed_cancels(ht_actor *actor);
-/* Asks the actor in a slot to close its open calls if all their callers have
- * gone, so that a drain need not wait for them.  An actor that has other work
- * ignores that, so a drain asks repeatedly.  Any thread may call it. */
-void hti_answer_ask_to_sweep(const ht_actor *actor);
+/* In a sweep, an actor looks whether its open calls are still needed, and notes
+ * that in its drain_marks. */
+enum hti_sweep {
+    HTI_SWEEP_LOOK,
+    HTI_SWEEP_NOTE,  /* It first notes which calls are open now. */
+    HTI_SWEEP_CLOSE, /* It closes them if none is needed. */
+};
+/* Asks the actor in a slot for a sweep.  Any thread may call it. */
+void hti_answer_sweep(const ht_actor *actor, enum hti_sweep how);
+/* Returns whether only its open calls may keep a drain waiting for the actor.
+ */
+static inline bool hti_answer_needs_sweep(const ht_actor *a)
+{
+    return a->answers_open > 0 && a->load == 0 &&
+           (a->drain_marks & HTI_DRAIN_BACKGROUND) == 0;
+}
 /* Returns whether an item is that request, which runs no code of the program.
  */
 bool hti_answer_is_sweep(struct hti_item *item);
@@ -195,6 +208,7 @@ struct hti_flight {
     /* (run) of the caller */
     LIST_ENTRY(hti_flight) entry;
     ht_reply_fn wrapped; /* free for an on_reply that wraps the program's */
+    ht_actor *errand_of; /* its caller if it is an errand (errand.h), or NULL */
     bool listed;
     bool cancelled;
     ht_span *span; /* NULL: it is in no trace, or the span has ended */

@@ -323,6 +323,7 @@ ht_err ht_send_after(ht_actor *self,
         return err;
     }
     t->msg = *msg;
+    t->msg->item.timed = true;
     t->to = to;
     *msg = NULL;
     if (ret_timer != NULL) {

@@ -41,7 +41,7 @@ ht_err hti_actor_control_here(ht_node *node,
     if ((control & ~old & (HTI_CONTROL_STOP | HTI_CONTROL_FAIL)) != 0) {
         char *before = a->stop_text;
 
-        a->stop_kind = kind;
+        a->stop_kind = (uint8_t)kind;
         a->stop_text = copy;
         copy = before;
     }

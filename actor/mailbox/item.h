@@ -29,9 +29,10 @@ struct hti_item {
     struct hti_mpsc_node node;
     uint64_t pid; /* the actor that it is for; set by the push */
     enum hti_item_kind kind;
-    bool named;  /* a message has an entity's name after the variant's NUL */
-    bool opened; /* a message is of hti_msg_copy_open() */
-    bool traced; /* a message has an ht_trace before its variant */
+    bool timed : 1; /* a message is of ht_send_after() */
+    bool named : 1; /* a message has an entity's name after the variant's NUL */
+    bool opened;    /* a message is of hti_msg_copy_open() */
+    bool traced;    /* a message has an ht_trace before its variant */
     /* False: the message is a local cast that has no trace and no owner. */
     bool general;
 };

@@ -594,6 +594,23 @@ static void tell_ended_in(const ht_node *node,
     }
 }
 
+void hti_directory_hide_names(struct hti_directory *dir, uint64_t pid)
+{
+    const struct hti_dir_actor *actor;
+    struct hti_dir_name *name;
+
+    pthread_mutex_lock(&dir->lock);
+    actor = hti_dir_actor_find(dir, (ht_ref){dir->node->local_handle, pid});
+    if (actor != NULL) {
+        TAILQ_FOREACH (name, &actor->names, of_actor) {
+            tell_name(dir, name, 0);
+            dir->told_names -= name->told;
+            name->told = false;
+        }
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
 void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
 {
     ht_ref ref = {hti_rt_local_handle(dir->node), pid};

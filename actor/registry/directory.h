@@ -94,4 +94,8 @@ ht_err hti_directory_follow_nodes(
                       void (*fn)(const ht_peer_info *info, void *arg),
                       void *arg));
 
+/* Tells the peers that an actor has lost its names.  It keeps them here, so
+ * that the messages which are on their way still find it and its rights. */
+void hti_directory_hide_names(struct hti_directory *dir, uint64_t pid);
+
 #endif /* HTI_ACTOR_REGISTRY_DIRECTORY_H */

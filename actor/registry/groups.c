@@ -280,6 +280,7 @@ local_enter(struct hti_directory *dir, struct hti_dir_member *m, bool known)
 
     dir->known_groups += known && group->known_count == 0;
     m->known = known;
+    group->is_leaving = dir->node->hands_over_until_ms != 0;
     group->known_count += m->known;
     hti_dir_index(&group->keys[m->known], m);
     hti_dir_own_member_add(dir, m);
@@ -701,6 +702,23 @@ void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
         hti_dir_tell_kin_peer(dir, peer);
         hti_dir_names_last(peer);
         update_ranks(peer);
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_rt_leave(ht_node *node, uint32_t hand_over_ms)
+{
+    const struct hti_parent_ops *parent = hti_parent_ops_of(node);
+    struct hti_directory *dir = node->directory;
+
+    pthread_mutex_lock(&dir->lock);
+    node->hands_over_until_ms = ht_now_ms(node) + hand_over_ms + 1;
+    for (struct hti_dir_group *g = dir->groups; g != NULL; g = g->hh.next) {
+        g->is_leaving = true;
+        hti_dir_reseat(g, NULL, node->name);
+    }
+    if (parent != NULL) {
+        parent->leaves(node->parent_arg, hand_over_ms);
     }
     pthread_mutex_unlock(&dir->lock);
 }

@@ -175,6 +175,7 @@ struct hti_dir_group {
     /* Indexes of the nodes, which are also built on demand. */
     struct hti_keys *circles[HTI_CIRCLES];
     uint32_t seats[HTI_CIRCLES]; /* of this node */
+    bool is_leaving; /* This node leaves, so its members are chosen last. */
     size_t cap;
     size_t turn; /* of ht_group_pick() */
     LIST_HEAD(, hti_dir_share) shares;

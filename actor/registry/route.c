@@ -28,23 +28,26 @@ static bool is_near(const struct hti_dir_peer *peer, ht_route_near near)
 
 /* ---- by turn ------------------------------------------------------------ */
 
-/* The members before end can be chosen, and the first count are preferred. */
+/* `end` members from `first` on can be chosen, and `count` of them are
+ * preferred. */
 struct choice {
     const struct hti_dir_group *group;
-    size_t end, count;
+    size_t first, end, count;
 };
 
 static struct choice choice_of(const struct hti_dir_group *group,
                                ht_route_near near)
 {
-    bool spare = group->ends[HTI_RANK_FAR] == 0;
-    size_t end = spare ? group->count : group->ends[HTI_RANK_FAR];
-    size_t zone = group->ends[spare ? HTI_RANK_SPARE_ZONE : HTI_RANK_ZONE];
+    size_t here = group->ends[HTI_RANK_HERE], well = group->ends[HTI_RANK_FAR];
+    size_t first = group->is_leaving && well > here ? here : 0;
+    size_t end = (well == 0 ? group->count : well) - first;
+    size_t zone =
+        group->ends[well == 0 ? HTI_RANK_SPARE_ZONE : HTI_RANK_ZONE] - first;
 
-    if (near == HT_NEAR_NODE && group->ends[HTI_RANK_HERE] > 0) {
-        end = group->ends[HTI_RANK_HERE];
+    if (near == HT_NEAR_NODE && here > 0) {
+        return (struct choice){group, 0, here, here};
     }
-    return (struct choice){group, end,
+    return (struct choice){group, first, end,
                            near == HT_NEAR_ZONE && zone > 0 ? zone : end};
 }
 
@@ -63,7 +66,9 @@ static size_t seats_due(const struct hti_dir_group *group,
     const struct hti_dir_peer *peer = share != NULL ? share->key.peer : NULL;
 
     if (peer == NULL) {
-        return group->known_count;
+        return circle != HTI_CIRCLE_ALL && group->is_leaving
+                   ? 0
+                   : group->known_count;
     }
     if ((circle != HTI_CIRCLE_ALL &&
          (peer->leaving || peer->reach == HTI_REACH_AWAY)) ||
@@ -235,10 +240,10 @@ draw(ht_node *node, const struct choice *choice, struct candidate two[2])
     uint32_t dice[2] = {(uint32_t)bits, (uint32_t)(bits >> 32)};
     size_t second;
 
-    first = group->members[dice[0] % choice->count];
+    first = group->members[choice->first + dice[0] % choice->count];
     two[0] = two[1] = candidate_of(first);
     if (choice->end > 1) {
-        second = dice[1] % (choice->end - 1);
+        second = choice->first + dice[1] % (choice->end - 1);
         second += second >= first->index;
         two[1] = candidate_of(group->members[second]);
     }
@@ -286,7 +291,7 @@ static ht_err choose(ht_node *node,
         if (group->turn == 0) {
             group->turn = (uint32_t)roll(node);
         }
-        ret[0].ref = group->refs[group->turn++ % choice.count];
+        ret[0].ref = group->refs[choice.first + group->turn++ % choice.count];
         break;
     case HT_BY_KEY:
         return by_key(node, group, route, &ret[0].ref);
@@ -374,11 +379,13 @@ static bool choose_other(const struct hti_dir_group *group,
                          uint32_t dice,
                          ht_ref *ret_ref)
 {
-    size_t count = choice_of(group, HT_NEAR_ANY).count;
+    const struct choice choice = choice_of(group, HT_NEAR_ANY);
+    size_t count = choice.count;
     unsigned best = 0;
 
     for (size_t i = 0; i < count; i += 1 + count / SAMPLE) {
-        const struct hti_dir_member *m = group->members[(dice + i) % count];
+        const struct hti_dir_member *m =
+            group->members[choice.first + (dice + i) % count];
 
         if (merit(m, near, tried) > best) {
             best = merit(m, near, tried);

@@ -25,6 +25,7 @@ hti_actor_become_proxy(ht_actor *self, void *state, uint32_t sender)
 static inline void hti_actor_become_pool(ht_actor *self)
 {
     self->role = HTI_ROLE_POOL;
+    self->drain_marks |= HTI_DRAIN_POOL;
 }
 
 /* Makes a pool or a stand-in report the methods of the actors behind it.  Any

@@ -32,6 +32,7 @@ static bool add(ht_actor *a, struct batch *batch, const ht_msg *msg)
         batch->trace = ht_trace_current();
     }
     batch->msgs[batch->count++] = msg;
+    a->follows_up |= !msg->item.timed;
     return true;
 }
 
@@ -60,6 +61,7 @@ static ht_err run(ht_actor *a, struct batch batch, const ht_msg *first)
     }
     (void)ht_trace_set(&batch.trace);
     err = a->behavior->handle_batch(a, batch.msgs, batch.calls, batch.count);
+    a->follows_up = false;
     for (size_t i = 0; i < batch.count; i++) {
         fatal = hti_msg_handled(a, batch.msgs[i], batch.calls[i], err);
         if (batch.msgs[i] != first) {

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "actor/call/errand.h"
 #include "actor/event/enter.h"
 #include "actor/mailbox/mailbox.h"
 #include "actor/trace/trace.h"
@@ -16,9 +17,13 @@
 #define THREADS_MAX 1024
 
 struct job {
-    struct hti_function done; /* first: it is freed by that */
+    struct hti_function end; /* first: it is freed by that */
     struct hti_job_owner owner;
     void (*work)(void *arg);
+    void (*done)(ht_actor *self, void *arg);
+    void (*drop)(void *arg); /* may be NULL */
+    void *arg;
+    bool is_errand; /* see call/errand.h */
     STAILQ_ENTRY(job) entry;
 };
 STAILQ_HEAD(job_queue, job);
@@ -80,16 +85,37 @@ ht_err hti_blocking_pool_new(ht_node *node,
 
 /* ---- a job -------------------------------------------------------------- */
 
+static void job_done(ht_actor *self, void *arg)
+{
+    const struct job *job = arg;
+    ht_actor *a = hti_slot_of(job->owner.node, job->owner.pid);
+    bool followed_up = a->follows_up;
+
+    hti_errands_add(a, -job->is_errand);
+    a->follows_up = job->is_errand;
+    job->done(self, job->arg);
+    a->follows_up = followed_up;
+}
+
+static void job_drop(void *arg)
+{
+    const struct job *job = arg;
+
+    if (job->drop != NULL) {
+        job->drop(job->arg);
+    }
+}
+
 static void job_work(struct job *job)
 {
-    ht_trace outer = ht_trace_set(&job->done.trace);
+    ht_trace outer = ht_trace_set(&job->end.trace);
 
     hti_thread.job_for = &job->owner;
-    job->work(job->done.arg);
+    job->work(job->arg);
     hti_thread.job_for = NULL;
     (void)ht_trace_set(&outer);
-    if (hti_post(job->owner.node, job->owner.pid, &job->done.item) != HT_OK) {
-        hti_function_drop(&job->done);
+    if (hti_post(job->owner.node, job->owner.pid, &job->end.item) != HT_OK) {
+        hti_function_drop(&job->end);
     }
 }
 
@@ -179,11 +205,18 @@ ht_err ht_block(ht_actor *self,
     if (job == NULL) {
         return HT_ENOMEM;
     }
-    job->done = (struct hti_function){
-        .item.kind = HTI_ITEM_DONE, .run = done, .drop = drop, .arg = arg};
-    job->done.trace = ht_trace_current();
+    job->end = (struct hti_function){.item.kind = HTI_ITEM_DONE,
+                                     .run = job_done,
+                                     .drop = job_drop,
+                                     .arg = job};
+    job->end.trace = ht_trace_current();
     job->owner = (struct hti_job_owner){self->node, self->self_pid};
     job->work = work;
+    job->done = done;
+    job->drop = drop;
+    job->arg = arg;
+    job->is_errand = hti_works_for_message(self);
+    hti_errands_add(self, job->is_errand);
     self->jobs++;
     if (pool->run_inline) {
         job_work(job);
@@ -199,6 +232,7 @@ ht_err ht_block(ht_actor *self,
     }
     if (err != HT_OK) {
         self->jobs--;
+        hti_errands_add(self, -job->is_errand);
         hti_free(job);
     }
     return err;
@@ -247,7 +281,7 @@ void hti_blocking_pool_free(struct hti_blocking_pool *pool)
         struct job *job = STAILQ_FIRST(&left);
 
         STAILQ_REMOVE_HEAD(&left, entry);
-        hti_function_drop(&job->done);
+        hti_function_drop(&job->end);
     }
     pthread_cond_destroy(&pool->wake);
     pthread_mutex_destroy(&pool->lock);

@@ -70,6 +70,8 @@ static void drop_all(ht_actor *a, const ht_exit *why)
     hti_answer_end(a, why);
     hti_inbox_end(a);
     hti_mailbox_bounce(a);
+    atomic_store_explicit(&a->errands, 0, memory_order_relaxed);
+    atomic_store_explicit(&a->drain_marks, 0, memory_order_relaxed);
     if (a->birth != NULL) {
         a->birth->end(a->birth);
         a->birth = NULL;
@@ -188,7 +190,7 @@ static void conclude(ht_actor *a, const ht_exit *why)
     }
     a->lifecycle = HTI_LIFECYCLE_LINGERING;
     a->state = remains_new(a, why->text);
-    a->stop_kind = why->kind;
+    a->stop_kind = (uint8_t)why->kind;
     atomic_fetch_or(&a->control, HTI_CONTROL_LINGERS);
     linger(a);
 }

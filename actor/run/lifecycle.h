@@ -47,7 +47,7 @@ void hti_actor_obey(ht_actor *actor);
  * in a callback of self. */
 static inline void hti_actor_set_busy(ht_actor *self, bool on)
 {
-    self->busy = on;
+    atomic_store_explicit(&self->busy, on, memory_order_relaxed);
 }
 /* Ends the actor and runs its terminate.  exit.c lists the steps.  (run) */
 void hti_actor_end(ht_actor *actor, const ht_exit *why);

@@ -9,6 +9,7 @@
  * them after init has returned. */
 #include <hardtack/carry.h>
 
+#include "actor/call/errand.h"
 #include "actor/event/relation.h"
 #include "actor/event/sender.h"
 #include "actor/mailbox/inbox.h"
@@ -39,10 +40,22 @@ static uint32_t limit(uint32_t wanted, uint32_t node_default, uint32_t max)
     return n < max ? n : max;
 }
 
-/* A node that drains still needs workers, to finish what its pools have. */
-static bool is_for_pool(const ht_node *node)
+/* Returns whether a node that refuses new actors needs this one for the work
+ * that it has accepted.  An actor with an open call may go on with it in any
+ * callback.  An actor that only ticks would keep the node busy for ever. */
+static bool is_for_work(const ht_node *node, uint32_t flags)
 {
-    return hti_caller(node) != NULL && hti_caller(node)->role == HTI_ROLE_POOL;
+    const ht_actor *by = hti_caller(node);
+
+    if (by == NULL) {
+        return node->finishing && hti_thread.job_for != NULL;
+    }
+    return by->role == HTI_ROLE_POOL ||
+           (node->finishing &&
+            (hti_works_for_message(by) || by->answers_open > 0 || by->busy ||
+             by->lifecycle == HTI_LIFECYCLE_STARTING ||
+             (by->flags & HTI_ACTOR_SYSTEM) != 0 ||
+             (flags & HTI_ACTOR_CHILD) != 0));
 }
 
 /* Sets the flags and the pid.  Unless the actor is internal, its flags include
@@ -86,7 +99,7 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
     ok = (flags & HTI_ACTOR_REAPER) != 0 ||
          (!atomic_load(&node->stopping) &&
           (!atomic_load_explicit(&node->refusing, memory_order_relaxed) ||
-           is_for_pool(node) || (flags & HTI_ACTOR_PROXY) != 0 ||
+           is_for_work(node, flags) || (flags & HTI_ACTOR_PROXY) != 0 ||
            a->role == HTI_ROLE_STAND_IN));
     ok = ok && (lent == 0 || hti_slot_lend(a, lent));
     if (ok) {
@@ -197,7 +210,7 @@ static ht_err actor_new(ht_node *node,
     a->spawn_wait = NULL;
     a->layer = NULL;
     a->jobs = 0;
-    a->busy = false;
+    hti_actor_set_busy(a, false);
     atomic_store_explicit(&a->handled, 0, memory_order_relaxed);
     atomic_store_explicit(&a->dropped, 0, memory_order_relaxed);
     /* Whoever reads this service must also see that the previous pid is gone.

@@ -53,6 +53,15 @@ hti_fills_half(const ht_actor *a, uint64_t load, uint64_t bytes)
                atomic_load_explicit(&a->bytes_max, memory_order_relaxed) / 2;
 }
 
+/* Returns whether an actor with these control bits refuses the item. */
+static inline bool hti_turns_away(uint32_t control, struct hti_item *item)
+{
+    return HTI_SELDOM((control & (HTI_CONTROL_DRAIN | HTI_CONTROL_NO_CALLS)) !=
+                      0) &&
+           ((control & HTI_CONTROL_DRAIN) != 0 ||
+            (item->kind == HTI_ITEM_MESSAGE && hti_msg_of(item)->call != NULL));
+}
+
 /* Queues an item that counts as one message of that many bytes.  If full is
  * NULL, a full mailbox refuses the item.  Otherwise it accepts the item, and
  * *full is set. */
@@ -70,7 +79,7 @@ static inline ht_err hti_put(ht_actor *a,
     }
     /* Look after the charge was added: so either the runner of a draining actor
      * sees the charge and goes on, or the message is refused here. */
-    if (HTI_SELDOM((atomic_load(&a->control) & HTI_CONTROL_DRAIN) != 0 ||
+    if (HTI_SELDOM(hti_turns_away(atomic_load(&a->control), item) ||
                    !hti_actor_is_still(a, pid))) {
         return hti_turn_away(a, charge);
     }

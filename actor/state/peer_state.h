@@ -44,6 +44,14 @@ static inline struct hti_peer_state *hti_peer_state_find(ht_node *node,
     return chunk != NULL ? &chunk[peer % HTI_PEER_STATE_CHUNK] : NULL;
 }
 
+/* Returns whether the peer has announced its end. */
+static inline bool hti_peer_has_left(ht_node *node, uint64_t peer)
+{
+    const struct hti_peer_state *peer_state = hti_peer_state_find(node, peer);
+
+    return peer != 0 && peer_state != NULL && peer_state->left == peer;
+}
+
 /* Returns the peer's record, and allocates it if necessary.  Returns NULL if
  * memory is short. */
 struct hti_peer_state *hti_peer_state_get(ht_node *node, uint64_t peer);

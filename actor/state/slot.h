@@ -104,16 +104,30 @@ bool hti_actor_has_terminated(const ht_node *node, uint64_t pid);
  * Either may be ending. */
 uint64_t hti_actor_owner(const ht_node *node, uint64_t pid);
 
-/* Marks the slot's chunk as active.  Call it whenever a slot leaves the state
- * IDLE, because the mailbox gauges read only active chunks. */
+/* Each chunk has a word in node->quiet, whose bits say what need not be read
+ * again.  Each of the low 32 bits stands for a group of slots in which a drain
+ * has found no work.  The next bit stands for the whole chunk, and belongs to
+ * the mailbox gauges. */
+#define HTI_SLOT_GROUP       (HTI_SLOT_CHUNK / 32)
+#define HTI_QUIET_FOR_GAUGES (UINT64_C(1) << 32)
+
+/* Clears the slot's bits in that word.  Call it whenever a slot leaves the
+ * state IDLE. */
 static inline void hti_slot_activate(const ht_actor *a)
 {
-    _Atomic bool *active = &a->node->active[(a->index - 1) / HTI_SLOT_CHUNK];
+    _Atomic uint64_t *quiet = &a->node->quiet[(a->index - 1) / HTI_SLOT_CHUNK];
 
-    if (HTI_SELDOM(!atomic_load(active))) {
-        atomic_store(active, true);
+    if (HTI_SELDOM(atomic_load(quiet) != 0)) {
+        unsigned group = (a->index - 1) % HTI_SLOT_CHUNK / HTI_SLOT_GROUP;
+
+        atomic_fetch_and(quiet, ~(UINT64_C(1) << group | HTI_QUIET_FOR_GAUGES));
     }
 }
+
+/* Sets or clears marks of HTI_DRAIN_*.  (run) */
+void hti_slot_mark(ht_actor *actor, unsigned marks, bool on);
+/* Sets such marks, unless the actor has ended. */
+void hti_actor_mark(ht_node *node, uint64_t pid, unsigned marks);
 
 /* Takes a free slot, and makes the caller its runner.  Returns NULL if memory
  * is short or the table is full. */
@@ -126,9 +140,9 @@ void hti_actors_count_end(ht_node *node);
 uint64_t hti_actors_count(const ht_node *node);
 /* Frees the whole table, when the node is freed. */
 void hti_slots_free(ht_node *node);
-/* Calls fn for each slot whose mailbox is not empty, and unmarks the chunks
+/* Calls fn for each slot whose mailbox is not empty, and marks the chunks
  * that have become idle.  Only one thread at a time may call it, or each would
- * miss the chunk that the other has just unmarked. */
+ * miss the chunk that the other has just marked. */
 void hti_slots_each_active(ht_node *node,
                            void (*fn)(const ht_actor *actor, void *arg),
                            void *arg);

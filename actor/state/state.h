@@ -214,7 +214,7 @@ struct hti_flight_table {
 #define HTI_SLOT_CHUNK      256
 #define HTI_SLOT_CHUNKS_MAX 65536
 
-enum hti_lifecycle {
+enum __attribute__((packed)) hti_lifecycle {
     HTI_LIFECYCLE_FREE,     /* no actor */
     HTI_LIFECYCLE_STARTING, /* set up; init has not run */
     HTI_LIFECYCLE_ALIVE,
@@ -282,6 +282,18 @@ enum hti_role {
 /* The actor lingers, so each wake makes its runner look whether that is over.
  */
 #define HTI_CONTROL_LINGERS 1024u
+/* The actor retires, and refuses new calls: see supervise/retire.c. */
+#define HTI_CONTROL_NO_CALLS 2048u
+
+/* The marks by which a node's drain judges an actor: see run/work.h. */
+#define HTI_DRAIN_BACKGROUND 1u  /* see ht_set_background() */
+#define HTI_DRAIN_LAST       2u  /* see ht_drain_last() */
+#define HTI_DRAIN_AWAITED    4u  /* It has work for as long as it lives. */
+#define HTI_DRAIN_POOL       8u  /* It is a worker pool. */
+#define HTI_DRAIN_RETIRES    16u /* see supervise/retire.c */
+/* These two are the results of its latest sweep (call/call.h). */
+#define HTI_DRAIN_ABANDONED 32u /* Nobody needs any of its open calls. */
+#define HTI_DRAIN_EARLY     64u /* A call of HTI_SWEEP_NOTE is still needed. */
 
 /* Flags of an actor, beside those of base/access/policy.h (HTI_MAY_*), which
  * say who may send to it. */
@@ -380,7 +392,7 @@ struct ht_actor {
      * hti_place.  The run queue's lock guards it, and the runner may read it.
      */
     uint32_t run_ticket; /* [sched] */
-    bool busy;           /* [run] (run) see hti_actor_set_busy() */
+    _Atomic bool busy;   /* [run] see hti_actor_set_busy() */
     /* (lock) An actor of another node or process has linked itself to it. */
     bool was_linked;      /* [run] */
     struct hti_spin life; /* [state] An actor cannot end while this is held. */
@@ -398,9 +410,13 @@ struct ht_actor {
     /* ---- (run) ---- */
     uint64_t self_pid;            /* [run] 0: no actor */
     enum hti_lifecycle lifecycle; /* [run] */
-    bool trap_exit;               /* [run] */
-    bool has_inbox; /* [mailbox] the actor uses the slot's inbox */
-    uint8_t role;   /* [run] enum hti_role */
+    uint8_t stop_kind;            /* [mailbox] (life) ht_exit_kind */
+    _Atomic uint8_t drain_marks;  /* [state] HTI_DRAIN_*; any thread */
+    /* The callback works for a message that is not in `served`. */
+    bool follows_up; /* [call] */
+    bool trap_exit;  /* [run] */
+    bool has_inbox;  /* [mailbox] the actor uses the slot's inbox */
+    uint8_t role;    /* [run] enum hti_role */
     /* In a subprocess: what the parent knows of the actor.  It is 0 at first,
      * and belongs to the hooks of kin.h. */
     _Atomic uint8_t exposure; /* [run] */
@@ -422,7 +438,7 @@ struct ht_actor {
     struct hti_timer_place *timers;                   /* [event] */
     uint32_t timers_cap, timers_used;                 /* [event] */
     uint32_t timers_free;       /* [event] index of the first free one */
-    ht_exit_kind stop_kind;     /* [mailbox] (life) */
+    _Atomic uint32_t errands;   /* [call] see call/errand.h */
     struct hti_watch *watches;  /* [event] */
     struct hti_answer *answers; /* [call] open calls */
     uint32_t answers_cap;       /* [call] */
@@ -554,6 +570,11 @@ struct ht_node {
     _Atomic bool has_told_hurry;                /* So is this. */
     _Atomic bool stopping;                      /* only reapers may start */
     _Atomic bool refusing;                      /* no new actors */
+    _Atomic bool finishing; /* Actors that have work may spawn all the same. */
+    _Atomic uint8_t searched; /* the kinds of hti_work_is_done(), or 0 */
+    /* By ht_now_ms(): when the hand-over ends.  It is 0 while the node stays.
+     */
+    _Atomic uint64_t hands_over_until_ms;
     /* By ht_now_ms(): when the time for the node's drain is over, or 0. */
     _Atomic uint64_t drains_until_ms;
     _Atomic uint64_t stops_by_ms; /* see hti_rt_stop_by(); 0: no deadline */
@@ -564,7 +585,7 @@ struct ht_node {
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */
-    _Atomic bool *active;         /* for each chunk: see hti_slot_activate() */
+    _Atomic uint64_t *quiet;      /* for each chunk: see hti_slot_activate() */
     _Atomic uint32_t slots_count; /* made so far */
     _Atomic uint32_t senders;     /* HTI_MAY_* of actors without a name */
     /* The slots of stand-ins, for each process: see hti_slot_of_stand_in(). */
@@ -624,7 +645,7 @@ struct ht_node {
     _Atomic uint64_t pooled; /* messages that wait in worker pools */
     struct hti_metrics metrics;
     struct hti_spans spans;
-    _Atomic uint32_t busy_slot; /* from 0; see hti_rt_is_idle() */
+    struct hti_spin search_lock; /* see run/work.c */
 };
 
 /* Returns whether ref names an actor of this node. */

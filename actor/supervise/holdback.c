@@ -14,13 +14,6 @@
 #define HOLD_MS_MIN 30000u
 #define HOLD_MS_MAX 600000u
 
-static bool has_given_notice(ht_node *node, uint64_t handle)
-{
-    const struct hti_peer_state *peer_state = hti_peer_state_find(node, handle);
-
-    return peer_state != NULL && peer_state->left == handle;
-}
-
 /* A node that has restarted has another handle, so nodes are told apart by
  * their names. */
 void hti_holdback_lose(struct hti_holdback *h, ht_node *node, uint64_t handle)
@@ -28,7 +21,7 @@ void hti_holdback_lose(struct hti_holdback *h, ht_node *node, uint64_t handle)
     char name[HTI_NAME_BYTES_MAX + 1];
     uint64_t name_hash;
 
-    if (has_given_notice(node, handle) || handle == h->lost[1]) {
+    if (hti_peer_has_left(node, handle) || handle == h->lost[1]) {
         return;
     }
     hti_name_node(node, handle, name, sizeof(name));

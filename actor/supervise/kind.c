@@ -30,6 +30,7 @@
 #include "actor/state/birth.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/kind_wire.h"
+#include "actor/supervise/retire.h"
 #include "base/data/bytes.h"
 #include "base/data/table.h"
 #include "base/report/invalid.h"
@@ -371,6 +372,11 @@ static void start_child(ht_actor *self,
     struct child *child;
     ht_err err;
 
+    /* A draining node starts children only for its own work. */
+    if (self->node->refusing && is_from_peer(self, call)) {
+        answer_failure(self, call, HT_ECLOSED, name);
+        return;
+    }
     if (!admit(self, call, request->args.len)) {
         return;
     }
@@ -472,9 +478,24 @@ static void drain(ht_actor *self, ht_ref from, uint64_t pid, ht_call call)
         is_busy = hti_dir_leave_groups(node->directory, pid);
         pthread_mutex_unlock(&node->directory->lock);
         is_busy = is_busy || !hti_slot_is_idle(a);
-        hti_answer_ask_to_sweep(a);
+        if (hti_answer_needs_sweep(a)) {
+            hti_answer_sweep(a, HTI_SWEEP_CLOSE);
+        }
     }
     (void)ht_reply_ok(self, call, "\1", is_busy);
+}
+
+/* After an error, the child ends with its node. */
+static void retire(ht_actor *self, ht_ref from, uint64_t pid, ht_call call)
+{
+    ht_node *node = self->node;
+    const ht_actor *a = hti_actor_find(node, pid);
+
+    if (node->hands_over_until_ms != 0 && a != NULL &&
+        may_stop(node, from, a, pid)) {
+        (void)!hti_retire_child(node, pid);
+    }
+    (void)ht_reply_ok(self, call, NULL, 0);
 }
 
 static ht_err
@@ -485,12 +506,16 @@ on_step(ht_actor *self, const ht_msg *msg, ht_call call, bool may_name)
 
     if (!hti_spawn_request_read(ht_msg_args(msg), &request) ||
         (request.name.len > 0 && !may_name) ||
-        (request.step == HTI_SPAWN_BEGIN || request.step == HTI_SPAWN_DRAIN) !=
+        (request.step == HTI_SPAWN_BEGIN || request.step >= HTI_SPAWN_DRAIN) !=
             (call.id != 0)) {
         return HT_EARGS;
     }
     if (request.step == HTI_SPAWN_DRAIN) {
         drain(self, ht_msg_from(msg), request.token, call);
+        return HT_OK;
+    }
+    if (request.step == HTI_SPAWN_RETIRE) {
+        retire(self, ht_msg_from(msg), request.token, call);
         return HT_OK;
     }
     child = held_child(self->state, request.token);

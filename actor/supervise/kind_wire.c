@@ -73,7 +73,7 @@ bool hti_spawn_request_read(ht_bytes in, struct hti_spawn_request *ret_request)
     size_t args_at;
 
     if (in.len < HTI_SPAWN_HEAD_BYTES || p[0] < HTI_SPAWN_BEGIN ||
-        p[0] > HTI_SPAWN_DRAIN) {
+        p[0] > HTI_SPAWN_RETIRE) {
         return false;
     }
     name = (ht_bytes){p + HTI_SPAWN_HEAD_BYTES, p[10]};

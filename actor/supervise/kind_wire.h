@@ -44,7 +44,10 @@ enum hti_spawn_step {
     /* This is a call, whose token is the pid of a child that is linked to the
      * sender.  The child leaves its groups.  The answer has one byte while it
      * still has work, and is empty otherwise. */
-    HTI_SPAWN_DRAIN
+    HTI_SPAWN_DRAIN,
+    /* This is a call with the same token.  If the child's node is leaving, the
+     * child retires (retire.h).  The answer is empty. */
+    HTI_SPAWN_RETIRE
 };
 
 #define HTI_SPAWN_LINKED 1u /* the spawner links before it confirms */

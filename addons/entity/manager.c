@@ -15,6 +15,7 @@
 #include "addons/entity/settings.h"
 #include "addons/entity/state/assigned.h"
 #include "addons/entity/state/tally.h"
+#include "addons/entity/stop.h"
 #include "addons/entity/subprocess/agent/agent.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 #include "base/report/invalid.h"
@@ -130,6 +131,10 @@ static ht_err on_init(ht_actor *self, void *arg)
     manager->id = ht_random(manager->node) | 1;
     ht_set_layer(self, &manager->layer);
     err = err == HT_OK ? hte_lease_init(manager) : err;
+    if (err == HT_OK &&
+        ht_stop_hook_add(manager->node, hte_on_stop, NULL) == HT_ENOMEM) {
+        err = HT_ENOMEM;
+    }
     if (err == HT_OK) {
         ht_process_listen(manager->node, HT_CHANNEL_ENTITIES,
                           hte_isolation_listen, manager);

@@ -530,6 +530,7 @@ leave(struct hte_manager *manager, const ht_msg *msg, ht_call call)
         ht_ref_is_none(ht_whereis(manager->node, HT_ENTITIES_LEAVE))) {
         return HT_ENOVARIANT;
     }
+    manager->stop.keeps_last = false;
     if (manager->presence == HTE_STAYING) {
         hte_members_leave(manager);
     }

@@ -457,11 +457,20 @@ HT_API ht_err ht_node_run(ht_node *node);
 HT_API void ht_node_stop(ht_node *node);
 /**
  * Prepares a graceful shutdown.  The node tells its peers that it is leaving,
- * refuses new actors and connections, and waits until all messages are handled
- * or sent.  Call ht_node_free() afterwards.
+ * hands over what other nodes can take, and sends its web clients away.  It
+ * waits for the messages that the peers had queued, and until all messages are
+ * handled or sent and all calls are answered.  The store, entities and
+ * singletons serve that work, and its handlers may still spawn actors.  Other
+ * spawns and new connections are refused.  Call ht_node_free() afterwards.
+ *
+ * Work that may never end gets a grace of up to 5 s: a call whose caller has
+ * gone, and a blocking job or a call with a callback that a handler has begun.
+ * The node then logs HT-NODE-CUT, and the result is still HT_OK.  It does not
+ * wait for timers, sleeps, or the jobs and calls of init and of timers, nor for
+ * a silent peer.  Casts that arrive after the drain may be lost.
  *
  * Blocks for at most timeout_ms; 0 selects ht_config.drain_ms.  Returns
- * HT_ETIMEDOUT if messages were still left, and HT_EINVAL in an actor's
+ * HT_ETIMEDOUT if other work was still left, and HT_EINVAL in an actor's
  * callback.
  */
 HT_API ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms);

@@ -13,9 +13,9 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "base/report/log.h"
-#include "node/run.h"
 #include "node/server/server.h"
 #include "node/start.h"
+#include "node/stop.h"
 #include "node/subprocess/child/child.h"
 #include "node/subprocess/child/tell.h"
 
@@ -284,18 +284,10 @@ static void notice(const struct hti_program *program)
     }
 }
 
-ht_err hti_program_drain(struct hti_program *program)
+static void drain_parts(void *arg)
 {
-    struct hti_server *server = hti_server_of(program->node);
+    struct hti_program *program = arg;
 
-    atomic_store(&server->hand_over_ms,
-                 ht_now_ms(program->node) + time_of(program, HAND_OVER));
-    hti_server_leave_cluster(server, time_of(program, HAND_OVER + FINISH + END),
-                             "it is stopped");
-    /* The entities leave first, because they need the store and the code of
-     * other parts. */
-    (void)ht_entities_leave_wait(program->node,
-                                 time_of(program, HAND_OVER) * 2 / 3);
     for (size_t i = program->started; i-- > 0;) {
         const ht_part *part = hti_config_part(program->file, i);
 
@@ -303,7 +295,23 @@ ht_err hti_program_drain(struct hti_program *program)
             part->drain(&program->states[i]);
         }
     }
-    return ht_node_drain(program->node, time_of(program, FINISH) + 1);
+}
+
+ht_err hti_program_drain(struct hti_program *program)
+{
+    struct hti_server *server = hti_server_of(program->node);
+    const struct hti_stop_plan plan = {
+        .why = "it is stopped",
+        .within_ms = time_of(program, HAND_OVER + FINISH + END),
+        .drain_ms = time_of(program, HAND_OVER + FINISH) + 1,
+        .hand_over_ms = time_of(program, HAND_OVER),
+        .finish_ms = time_of(program, FINISH) + 1,
+        .drain_parts = drain_parts,
+        .arg = program};
+
+    atomic_store(&server->hand_over_ms,
+                 ht_now_ms(program->node) + plan.hand_over_ms);
+    return hti_stop_drain(server, &plan);
 }
 
 static void drain(struct hti_program *program)

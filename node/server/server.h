@@ -21,6 +21,7 @@
 #include "node/loop/loop.h"
 #include "node/loop/threads.h"
 #include "node/tls/tls.h"
+#include <hardtack/stop.h>
 
 struct hti_child;
 struct hti_conn;
@@ -101,7 +102,9 @@ struct hti_server {
     struct hti_lan *lan;    /* NULL: not used yet */
     struct hti_list stored; /* what the address store: stands for */
     _Atomic bool dials_store;
-    SLIST_HEAD(, hti_fault) faults; /* see fault.c */
+    SLIST_HEAD(, hti_fault) faults;        /* see fault.c */
+    LIST_HEAD(, hti_stop_hook) stop_hooks; /* see stop_hooks.c */
+    bool has_ended_hooks;                  /* They have got HT_STOP_ENDED. */
     uint64_t
         rekey_bytes; /* 0: the default; tests set it before the first dial */
     struct hti_log_limit log_accept, log_handshake;
@@ -129,11 +132,8 @@ struct hti_server {
     bool unready_in_minority;      /* set before the first fault is asked */
     _Atomic uint64_t watched_ms;   /* when somebody last asked for faults */
     _Atomic uint64_t hand_over_ms; /* the end of ht_node_time_left(); 0: none */
-    _Atomic uint64_t end_ms; /* when the process must have ended; 0: never */
-    /* The time by which all messages will have arrived that peers sent before
-     * they learned that this node leaves.  It is 0 until the node has told
-     * them. */
-    _Atomic uint64_t settled_ms;
+    _Atomic uint64_t end_ms;  /* when the process must have ended; 0: never */
+    _Atomic uint64_t left_ms; /* when it has begun to leave, plus 1; or 0 */
     int stop_fd;
     /* the Connect requests in progress; see node/admin/admin.c */
     _Atomic unsigned admin_connects;
@@ -192,6 +192,20 @@ void hti_server_poll(struct hti_server *server,
 /* Returns whether this process must leave the node alone, because the node is
  * dead (actor/runtime.h), or still runs in the parent of a fork(). */
 bool hti_server_is_foreign(struct hti_server *server);
+
+/* The next three take a time of ht_now_ms().
+ *
+ * Runs the functions of ht_stop_hook_add(), and frees them after the last step.
+ */
+void hti_stop_hooks_run(struct hti_server *server,
+                        ht_stop_step step,
+                        uint64_t until_ms);
+/* Works like hti_server_wait(), also for a condition that time makes true. */
+ht_err hti_stop_wait(struct hti_server *server,
+                     bool (*is)(void *arg),
+                     void *arg,
+                     uint64_t until_ms);
+uint32_t hti_stop_left_ms(ht_node *node, uint64_t until_ms);
 
 /* Works as ht_node_fault(), but considers only the faults that parts have
  * reported, and does not count as a readiness check by a load balancer. */

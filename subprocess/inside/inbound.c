@@ -126,6 +126,10 @@ static void on_item(struct hti_uplink *uplink, const struct hti_record *r)
 
 static void on_peer(ht_node *node, const struct hti_record *r)
 {
+    if (r->to.node == 0) {
+        hti_rt_leave(node, r->number);
+        return;
+    }
     if ((r->flags & HTI_PEER_LEAVING) != 0) {
         hti_rt_node_leaves(node, r->to.node);
     }

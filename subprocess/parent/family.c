@@ -91,6 +91,20 @@ on_call_changed(void *arg, uint64_t peer, const struct hti_signal *s)
     pthread_mutex_unlock(&family->lock);
 }
 
+static bool has_calls(void *arg)
+{
+    struct hti_family *family = arg;
+    const struct hti_relay *relay;
+    bool has = false;
+
+    pthread_mutex_lock(&family->lock);
+    LIST_FOREACH (relay, &family->relays, entry) {
+        has |= relay->awaited_count > 0;
+    }
+    pthread_mutex_unlock(&family->lock);
+    return has;
+}
+
 /* ---- successors --------------------------------------------------------- */
 
 static void forget_oldest_alias(struct hti_family *family)
@@ -190,6 +204,8 @@ static void count(void *arg, uint64_t *ret_actors, uint64_t *ret_calls)
 static const struct hti_parent_ops parent_ops = {
     .listed = hti_mirror_listed,
     .peer_changed = hti_mirror_peer_changed,
+    .leaves = hti_mirror_leaves,
+    .has_calls = has_calls,
     .node_down = hti_mirror_node_down,
     .node_event = hti_mirror_node_event,
     .take = hti_stand_in_take,

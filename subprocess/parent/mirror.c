@@ -98,6 +98,12 @@ void hti_mirror_peer_changed(void *family, const struct hti_dir_peer *peer)
                                           .to.node = peer->node});
 }
 
+void hti_mirror_leaves(void *family, uint32_t hand_over_ms)
+{
+    tell_all(family, &(struct hti_record){.kind = HTI_RECORD_PEER,
+                                          .number = hand_over_ms});
+}
+
 void hti_mirror_node_down(void *family, uint64_t peer)
 {
     tell_all(family, &(struct hti_record){.kind = HTI_RECORD_NODE_DOWN,

@@ -92,6 +92,10 @@ static void apply(struct hti_relay *relay, const struct hti_dir_news *news)
 
     if (news->scope != NULL) {
         err = hti_dir_set_member(dir, news);
+        /* It may be a singleton, which its process retires when it ends. */
+        if (strcmp(news->scope, HT_GLOBAL_SCOPE) == 0) {
+            hti_actor_mark(relay->node, news->ref.pid, HTI_DRAIN_LAST);
+        }
     } else if (news->has) {
         err = take_name(relay, news->ref.pid, news->name);
     } else if (hti_dir_holder(dir, news->name) == news->ref.pid) {

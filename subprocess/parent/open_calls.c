@@ -23,6 +23,7 @@ struct hti_open_call {
     uint32_t generation;
     uint32_t next_free; /* an index + 1, or 0 */
     bool open;
+    bool is_awaited;
     bool is_late; /* it has a struct hti_late_reply */
 };
 
@@ -71,6 +72,17 @@ static struct hti_open_call *find(const struct hti_relay *relay, uint64_t id)
                : NULL;
 }
 
+/* The holder of a global name gets calls until it has ended, so its process
+ * might never be without one.  The process's own drain answers those that come
+ * after its end was decided. */
+static bool is_awaited(const struct hti_relay *relay)
+{
+    const ht_actor *stand_in = hti_caller(relay->node);
+
+    return stand_in == NULL || (stand_in->drain_marks & HTI_DRAIN_LAST) == 0 ||
+           (!relay->wants_retirement && relay->node->hands_over_until_ms == 0);
+}
+
 static struct hti_open_call *add(struct hti_relay *relay,
                                  const struct hti_msg_call *made)
 {
@@ -85,7 +97,9 @@ static struct hti_open_call *add(struct hti_relay *relay,
                                    .deadline_ns = made->deadline_ns,
                                    .sender = hti_rt_sender(relay->node, 0),
                                    .generation = call->generation + 1,
-                                   .open = true};
+                                   .open = true,
+                                   .is_awaited = is_awaited(relay)};
+    relay->awaited_count += call->is_awaited;
     relay->open_count++;
     return call;
 }
@@ -96,6 +110,7 @@ static void drop(struct hti_relay *relay, struct hti_open_call *call)
     call->next_free = relay->open_free;
     relay->open_free = (uint32_t)(call - relay->open_calls + 1);
     relay->open_count--;
+    relay->awaited_count -= call->is_awaited;
 }
 
 /* ---- to the process ----------------------------------------------------- */

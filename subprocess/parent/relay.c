@@ -154,11 +154,13 @@ static bool is_drained(const struct hti_relay *relay)
     }
     for (const struct hti_stand_in *s = relay->stand_ins; s != NULL;
          s = s->hh.next) {
-        if (s->actor->load != 0 || (s->awaits_empty && !s->ended)) {
+        if ((s->actor->load != 0 &&
+             (s->actor->drain_marks & HTI_DRAIN_LAST) == 0) ||
+            (s->awaits_empty && !s->ended)) {
             return false;
         }
     }
-    return relay->open_count == 0;
+    return relay->awaited_count == 0;
 }
 
 static bool may_be_promoted(const struct hti_relay *relay)

@@ -133,6 +133,7 @@ struct hti_relay {
     struct hti_open_call *open_calls; /* an array; the process must answer */
     uint32_t open_cap, open_free;
     _Atomic uint32_t open_count;
+    _Atomic uint32_t awaited_count; /* of those: the end waits for them */
     bool calls_closed;
     struct hti_made_call *made_calls; /* a table; the process has made them */
 };
@@ -238,6 +239,7 @@ void hti_mirror_join(struct hti_relay *relay);
 /* These are the hooks of struct hti_parent_ops. */
 void hti_mirror_listed(void *family, const struct hti_dir_news *news);
 void hti_mirror_peer_changed(void *family, const struct hti_dir_peer *peer);
+void hti_mirror_leaves(void *family, uint32_t hand_over_ms);
 void hti_mirror_node_down(void *family, uint64_t peer);
 void hti_mirror_node_event(void *family, const ht_event *event);
 

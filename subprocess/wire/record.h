@@ -91,7 +91,8 @@ enum hti_record_kind {
      * in the scope text.  For an actor of another node, data is that node's
      * name, and the flags and code describe it as in HTI_RECORD_PEER. */
     HTI_RECORD_LISTED,
-    /* Down: the node to.node has the flags HTI_PEER_* and the reach code. */
+    /* Down: the node to.node has the flags HTI_PEER_* and the reach code.
+     * With the node 0, this node leaves, and hands over for number ms. */
     HTI_RECORD_PEER,
     /* Down: the link to the node to.node is gone. */
     HTI_RECORD_NODE_DOWN,

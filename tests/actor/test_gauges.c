@@ -2,6 +2,7 @@
 /* The gauges of all mailboxes, which look only at active slots. */
 #include <hardtack/metrics.h>
 
+#include "actor/state/slot.h"
 #include "tests/actor/threads.h"
 
 enum { ACTORS = 2 * HTI_SLOT_CHUNK, ROUNDS = 12 };
@@ -59,7 +60,8 @@ TEST(test_an_actor_at_rest_is_left_out_until_it_is_woken)
     }
     for (unsigned woken = 1; woken <= ACTORS; woken *= 2) {
         check(one.node, 0, 0);
-        CHECK(!one.node->active[0] && !one.node->active[1]);
+        CHECK((one.node->quiet[0] & one.node->quiet[1] &
+               HTI_QUIET_FOR_GAUGES) != 0);
         for (size_t i = 0; i < woken; i++) {
             CHECK_OK(ht_cast(one.node, refs[i], "x", "ab", 2));
         }

@@ -104,6 +104,7 @@ static void check_drain_waits(void)
 {
     CHECK_ERR(ht_node_drain(server, SHORT_MS), HT_ETIMEDOUT);
     CHECK(!hti_rt_is_idle(server));
+    log_expect(&lines, "HT-NODE-CUT", "name=\"keeper\"");
 }
 
 static void check_waits_only_for_a_client(ht_actor_spec spec)

@@ -11,6 +11,7 @@
 
 #include <hardtack/args.h>
 #include <hardtack/hardtack.pb-c.h>
+#include <hardtack/stop.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -741,6 +742,9 @@ ht_err hte_instance_start(ht_actor *manager,
         actor.behavior = &instance->behavior;
         actor.arg = instance;
         err = ht_spawn(ht_actor_node(manager), &actor, ret_ref);
+    }
+    if (err == HT_OK) {
+        ht_drain_last(ht_actor_node(manager), *ret_ref);
     }
     if (err != HT_OK) {
         ht_letter_free(end);

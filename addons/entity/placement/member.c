@@ -91,6 +91,12 @@ static void keep_lease(struct hte_manager *manager)
     }
 }
 
+static void on_revoked(const Hardtack__Kv__LeaseReply *reply, void *manager)
+{
+    (void)reply;
+    ((struct hte_manager *)manager)->stop.revokes = false;
+}
+
 /* If the store does not get this, the lease ends by itself. */
 void hte_lease_give_up(struct hte_manager *manager)
 {
@@ -98,8 +104,9 @@ void hte_lease_give_up(struct hte_manager *manager)
 
     request.lease = manager->lease.id;
     if (request.lease != 0) {
+        manager->stop.revokes = true;
         hardtack__kv__store__lease_revoke(ht_stub_service(manager->lease.store),
-                                          &request, NULL, NULL);
+                                          &request, on_revoked, manager);
     }
     manager->lease.id = 0;
     on_lost(manager);
@@ -311,6 +318,18 @@ void hte_members_leave(struct hte_manager *manager)
          type = type->hh.next) {
         hte_type_mark(type);
     }
+}
+
+bool hte_members_have_moved(const struct hte_manager *manager)
+{
+    for (const struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->hosted &&
+            !(is_registered(type) && hte_shards_have_moved(type))) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void hte_members_step(struct hte_manager *manager)

@@ -43,6 +43,9 @@ void hte_restore_of_store(struct hte_manager *manager, uint64_t since);
 void hte_members_step(struct hte_manager *manager);
 /* Begins to hand over all shards, because the node is leaving. */
 void hte_members_leave(struct hte_manager *manager);
+/* Returns whether a leaving node has only shards that no other node can take.
+ */
+bool hte_members_have_moved(const struct hte_manager *manager);
 /* Returns whether the type's keys or shards need another step even if no event
  * arrives. */
 bool hte_member_has_work(const struct hte_type *type);
@@ -64,5 +67,7 @@ void hte_put(struct hte_manager *manager,
 /* Lets the type's shards take their next steps.  Returns how many of them this
  * node owns according to the shard map. */
 size_t hte_shards_step(struct hte_type *type);
+/* Works like hte_members_have_moved() for one type. */
+bool hte_shards_have_moved(const struct hte_type *type);
 
 #endif /* HTE_ENTITY_PLACEMENT_PLACEMENT_H */

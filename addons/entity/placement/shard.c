@@ -254,6 +254,9 @@ static bool should_close(const struct hte_shard *shard, uint64_t now_ms)
     if (type->manager->presence == HTE_STAYING) {
         return shard->wish != NULL && now_ms >= type->members_ms + STABLE_MS;
     }
+    if (type->manager->stop.keeps_last) {
+        return shard->wish != NULL;
+    }
     return shard->wish != NULL || type->busy.count + type->polled.count == 0 ||
            now_ms >= type->manager->presence_ms + LAST_MS;
 }
@@ -361,6 +364,16 @@ static void step_all(struct hte_type *type)
         close_some(type, moving, ending, now_ms);
     }
     type->n.shards = owned;
+}
+
+bool hte_shards_have_moved(const struct hte_type *type)
+{
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        if (type->shards[i]->wish != NULL && is_ours(type->shards[i])) {
+            return false;
+        }
+    }
+    return type->placed;
 }
 
 size_t hte_shards_step(struct hte_type *type)

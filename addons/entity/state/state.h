@@ -373,6 +373,12 @@ struct hte_manager {
     uint64_t lease_retry_ms;
     enum { HTE_STAYING, HTE_LEAVING, HTE_EMPTY, HTE_GONE } presence;
     uint64_t presence_ms; /* since when */
+    struct {
+        bool keeps_last; /* The shards that no other node can take stay open. */
+        bool revokes;    /* The store has not confirmed the end of the lease. */
+        uint64_t casts,
+            casts_ms; /* the fewest waiting casts so far, and when */
+    } stop;           /* see stop.c */
 
     struct hts_kv_sync sync;
     bool syncing;

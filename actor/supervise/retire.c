@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* retire.c - implements ht_retire() and retire.h.  A helper actor, for which
+ * the node's drain waits, leads the actor through these phases:
+ *
+ *   SERVES     Nothing changes until the calls that it had at first are
+ *              answered, because no successor may start before that.
+ *   WITHDRAWN  Other nodes no longer find it, but their messages may be on the
+ *              way.
+ *   REFUSES    It refuses calls, and ends as soon as it has no work. */
+#include "actor/supervise/retire.h"
+
+#include <hardtack/stop.h>
+
+#include "actor/call/call.h"
+#include "actor/mailbox/control.h"
+#include "actor/registry/directory.h"
+#include "actor/registry/kin.h"
+#include "actor/run/lifecycle.h"
+#include "actor/run/work.h"
+#include "actor/state/slot.h"
+
+/* The pause between two looks grows with the length of the phase. */
+#define LOOK_MS_MIN 2
+#define LOOK_MS_MAX 100
+/* A subprocess cannot ask the peers, and waits this long for their messages. */
+#define SUBPROCESS_MS 100
+/* The grace of a child whose calls have used up the hand-over's time. */
+#define LATE_GRACE_MS 500
+
+struct retirement {
+    enum { SERVES, WITHDRAWN, REFUSES } phase;
+    uint64_t pid;
+    bool is_child;
+    uint64_t phase_ms; /* when the phase began */
+    uint64_t grace_ms;
+    struct hti_flush flush;
+};
+
+static void withdraw(ht_node *node, struct retirement *r, bool is_late)
+{
+    uint64_t until_ms = node->drains_until_ms;
+
+    hti_directory_hide_names(node->directory, r->pid);
+    pthread_mutex_lock(&node->directory->lock);
+    (void)hti_dir_leave_groups(node->directory, r->pid);
+    pthread_mutex_unlock(&node->directory->lock);
+    r->phase = WITHDRAWN;
+    r->phase_ms = ht_now_ms(node);
+    r->flush = (struct hti_flush){.told_ms = r->phase_ms,
+                                  .silence_ms = HTI_FLUSH_SILENCE_MS};
+    r->grace_ms = is_late ? LATE_GRACE_MS
+                          : hti_work_grace_ms(node, until_ms != 0 ? until_ms
+                                                                  : UINT64_MAX);
+}
+
+static bool has_all_arrived(ht_node *node, struct retirement *r)
+{
+    return node->remote != NULL && node->remote->flush != NULL
+               ? node->remote->flush(node->remote_arg, &r->flush)
+               : ht_now_ms(node) >= r->phase_ms + SUBPROCESS_MS;
+}
+
+/* The messages of a Python actor are outside of its mailbox, and make it busy.
+ * Casts to a child's ref could keep its successor away for ever, so after the
+ * grace it refuses those too. */
+static void end_if_done(const ht_actor *a, const struct retirement *r)
+{
+    ht_node *node = a->node;
+    bool is_late = ht_now_ms(node) >= r->phase_ms + r->grace_ms;
+    unsigned awaited = !is_late      ? HTI_WORK_ANY
+                       : r->is_child ? HTI_WORK_MESSAGES
+                                     : HTI_WORK_DUE;
+
+    if ((hti_slot_work(a) & awaited) == 0 && !a->busy) {
+        hti_slot_log_cut(a, HTI_WORK_ANY & ~awaited);
+        (void)hti_actor_control(node, r->pid, HTI_CONTROL_STOP,
+                                r->is_child ? HT_EXIT_SHUTDOWN : HT_EXIT_NORMAL,
+                                r->is_child ? HTI_NODE_STOPS : "moved");
+    } else if (is_late && r->is_child) {
+        (void)ht_drain(node, (ht_ref){node->local_handle, r->pid});
+    }
+}
+
+static void advance(const ht_actor *a, struct retirement *r)
+{
+    ht_node *node = a->node;
+    bool has_early = (a->drain_marks & HTI_DRAIN_EARLY) != 0;
+
+    if (r->phase == REFUSES) {
+        end_if_done(a, r);
+    } else if (r->phase == WITHDRAWN) {
+        if (has_all_arrived(node, r)) {
+            r->phase = REFUSES;
+            r->phase_ms = ht_now_ms(node);
+            (void)hti_actor_control(node, r->pid, HTI_CONTROL_NO_CALLS,
+                                    HT_EXIT_NORMAL, NULL);
+        }
+    } else if (!has_early ||
+               (r->is_child && ht_now_ms(node) >= node->hands_over_until_ms)) {
+        withdraw(node, r, has_early);
+    } else {
+        hti_answer_sweep(a, HTI_SWEEP_LOOK);
+    }
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *event)
+{
+    struct retirement *r = self->state;
+    const ht_actor *a = hti_actor_find(self->node, r->pid);
+    uint64_t ms;
+
+    if (event->kind == HT_EVENT_DOWN) {
+        return ht_stop(self->node, ht_self(self), NULL);
+    }
+    if (a == NULL) {
+        return HT_OK;
+    }
+    advance(a, r);
+    ms = LOOK_MS_MIN + (ht_now_ms(self->node) - r->phase_ms) / 8;
+    return ht_timer_start(self, ms < LOOK_MS_MAX ? (uint32_t)ms : LOOK_MS_MAX,
+                          0, NULL, NULL);
+}
+
+static ht_err init(ht_actor *self, void *arg)
+{
+    const struct retirement *r = arg;
+    ht_node *node = self->node;
+    const ht_actor *a = hti_actor_find(node, r->pid);
+    ht_monitor_id monitor;
+    ht_err err =
+        ht_monitor(self, (ht_ref){node->local_handle, r->pid}, &monitor);
+
+    if (err != HT_OK || a == NULL) {
+        return err;
+    }
+    hti_actor_mark(node, self->self_pid, HTI_DRAIN_AWAITED);
+    hti_actor_mark(node, r->pid, HTI_DRAIN_EARLY | HTI_DRAIN_RETIRES);
+    hti_answer_sweep(a, HTI_SWEEP_NOTE);
+    return ht_timer_start(self, LOOK_MS_MIN, 0, NULL, NULL);
+}
+
+static void terminate(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    hti_free(self->state);
+}
+
+static ht_err retire(ht_node *node, uint64_t pid, bool is_child)
+{
+    static const ht_behavior behavior = {
+        .init = init, .on_event = on_event, .terminate = terminate};
+    ht_actor_spec spec = {
+        .behavior = &behavior, .local_only = true, .system = true};
+    const ht_actor *a = hti_actor_find(node, pid);
+    struct retirement *r;
+    ht_err err;
+
+    if (a == NULL || (a->drain_marks & HTI_DRAIN_RETIRES) != 0) {
+        return HT_OK;
+    }
+    spec.arg = r = hti_alloc(sizeof(*r));
+    if (r == NULL) {
+        return HT_ENOMEM;
+    }
+    *r = (struct retirement){
+        .pid = pid, .is_child = is_child, .phase_ms = ht_now_ms(node)};
+    err = ht_spawn(node, &spec, NULL);
+    if (err != HT_OK) {
+        hti_free(r);
+    }
+    return err;
+}
+
+ht_err hti_retire_child(ht_node *node, uint64_t pid)
+{
+    return retire(node, pid, true);
+}
+
+ht_err ht_retire(ht_node *node, ht_ref actor)
+{
+    return node != NULL && hti_is_local(node, actor) &&
+                   hti_pid_process(actor.pid) ==
+                       hti_pid_process(node->first_index)
+               ? retire(node, actor.pid, false)
+               : HT_EINVAL;
+}

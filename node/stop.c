@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stop.c - stops a node in the order of dependence: first what brings work,
+ * then the work, and then what has served it.
+ *
+ * 1. The node tells its peers that it leaves, and is chosen last from then on.
+ * 2. The add-ons and the program's parts hand over what other nodes can take,
+ *    and send their clients away.
+ * 3. The node waits for the messages that its peers had queued, and then for
+ *    the work of its actors.
+ * 4. The singletons end, and the add-ons give back what they have leased.
+ * 5. The node waits for the rest of the work, and until all is sent.
+ * 6. When ht_node_free() has ended the actors, their global names are released,
+ *    and the calls that were on their way are refused.
+ *
+ * The add-ons take part through hardtack/stop.h. */
+#include "node/stop.h"
+
+#include <sys/param.h>
+
+#include "actor/run/work.h"
+#include "cluster/route/flow.h"
+#include "node/net/epmd.h"
+#include "node/net/listener.h"
+
+/* A drain looks this often for open calls whose callers have gone. */
+#define SWEEP_MS 100
+/* The actors that end last may need each other, but other nodes may also keep
+ * them busy for ever.  They get this long to become idle together. */
+#define LAST_MS 2000
+/* Step 4 keeps this share of the drain's time, since entities are saved in it.
+ */
+#define RELEASE_SHARE 8
+/* The time for step 5 if the steps before it have just fitted into theirs. */
+#define REST_MS 1000
+/* The most time for step 6. */
+#define CONCLUDE_MS 500
+
+struct stop {
+    struct hti_server *server;
+    ht_node *node;
+    struct hti_flush flush;
+    unsigned kinds;     /* HTI_WORK_* that the present wait is for */
+    bool awaits_output; /* That wait is also for the outboxes. */
+    bool has_cut;       /* The grace is over. */
+    uint64_t sweeps_ms; /* when the next sweep is due */
+};
+
+void hti_server_stop_listening(struct hti_server *server)
+{
+    if (atomic_exchange(&server->stopped_listening, true)) {
+        return;
+    }
+    for (size_t i = 0; i < server->listeners_count; i++) {
+        hti_listener_stop(&server->listeners[i]);
+    }
+    hti_epmd_stop(server);
+}
+
+/* ---- waiting for work --------------------------------------------------- */
+
+static bool has_all_arrived(void *arg)
+{
+    struct stop *s = arg;
+
+    return hti_cluster_flush(s->server->cluster, &s->flush);
+}
+
+/* The actors are checked again after the outboxes, because work may have moved
+ * from an outbox to a mailbox meanwhile. */
+static bool is_done(void *arg)
+{
+    struct stop *s = arg;
+    bool is_first = s->sweeps_ms == 0;
+
+    if (ht_now_ms(s->node) >= s->sweeps_ms) {
+        hti_rt_sweep_calls(s->node, s->has_cut);
+        s->sweeps_ms = ht_now_ms(s->node) + SWEEP_MS;
+    }
+    return hti_work_is_done(s->node, s->kinds, is_first) &&
+           (!s->awaits_output || (!hti_flow_has_aside(s->server->cluster) &&
+                                  atomic_load(&s->server->unsent) == 0 &&
+                                  hti_work_is_done(s->node, s->kinds, false)));
+}
+
+static bool has_answered_in_subprocesses(void *arg)
+{
+    ht_node *node = arg;
+    const struct hti_parent_ops *parent = hti_parent_ops_of(node);
+
+    return parent == NULL || !parent->has_calls(node->parent_arg);
+}
+
+static ht_err await(struct stop *s, unsigned kinds, uint64_t until_ms)
+{
+    s->kinds = s->has_cut ? kinds & ~HTI_WORK_ERRANDS : kinds;
+    s->sweeps_ms = 0;
+    return hti_stop_wait(s->server, is_done, s, until_ms);
+}
+
+/* Waits for the work that gets all the time, and then gives the rest its grace.
+ * whose is 0 or HTI_WORK_OF_LAST. */
+static ht_err await_work(struct stop *s, unsigned whose, uint64_t until_ms)
+{
+    if (hti_work_is_done(s->node, HTI_WORK_ANY | HTI_WORK_OF_LAST, false) &&
+        !s->awaits_output) {
+        return HT_OK;
+    }
+    if (!s->has_cut) {
+        ht_err err = await(s, HTI_WORK_DUE | whose, until_ms);
+
+        if (err != HT_OK ||
+            await(s, HTI_WORK_ANY | whose,
+                  ht_now_ms(s->node) + hti_work_grace_ms(s->node, until_ms)) ==
+                HT_OK) {
+            return err;
+        }
+        hti_work_log_cut(s->node, HTI_WORK_ABANDONED);
+        s->has_cut = true;
+    }
+    return await(s, HTI_WORK_ANY | whose, until_ms);
+}
+
+/* ---- the steps ---------------------------------------------------------- */
+
+/* Takes the steps 1 and 2.  The entities come before the parts, whose code they
+ * may need, and leave them a third of the time. */
+static void hand_over(struct stop *s, const struct hti_stop_plan *plan)
+{
+    uint64_t until_ms = ht_now_ms(s->node) + plan->hand_over_ms;
+
+    /* An upgrade ends a subprocess while its node stays. */
+    if (s->server->child == NULL) {
+        hti_rt_leave(s->node, plan->hand_over_ms);
+    }
+    hti_cluster_leave(s->server->cluster, plan->within_ms, plan->why);
+    (void)has_all_arrived(s);
+    hti_stop_hooks_run(s->server, HT_STOP_HAND_OVER,
+                       plan->drain_parts != NULL
+                           ? until_ms - plan->hand_over_ms / 3
+                           : until_ms);
+    if (plan->drain_parts != NULL) {
+        plan->drain_parts(plan->arg);
+    }
+    hti_stop_hooks_run(s->server, HT_STOP_REDIRECT, until_ms);
+}
+
+/* Takes step 3, and ends the singletons. */
+static ht_err finish(struct stop *s, uint64_t until_ms)
+{
+    ht_err err = hti_stop_wait(s->server, has_all_arrived, s, until_ms);
+
+    if (err != HT_OK || (err = await_work(s, 0, until_ms)) != HT_OK) {
+        return err;
+    }
+    /* A subprocess gets more time when it ends, so this wait may fail. */
+    (void)hti_stop_wait(s->server, has_answered_in_subprocesses, s->node,
+                        until_ms - hti_stop_left_ms(s->node, until_ms) / 4);
+    hti_stop_hooks_run(s->server, HT_STOP_FINISH, until_ms);
+    (void)await(s, HTI_WORK_ANY | HTI_WORK_OF_LAST,
+                ht_now_ms(s->node) +
+                    MIN(LAST_MS, hti_stop_left_ms(s->node, until_ms) / 4));
+    err = await_work(s, 0, until_ms);
+    if (err != HT_OK) {
+        return err;
+    }
+    hti_stop_hooks_run(s->server, HT_STOP_RETIRE, until_ms);
+    return await_work(s, 0, until_ms);
+}
+
+/* Takes step 5, and logs what is left. */
+static ht_err finish_rest(struct stop *s, uint64_t until_ms)
+{
+    ht_err err = hti_stop_wait(s->server, has_all_arrived, s, until_ms);
+
+    s->awaits_output = true;
+    if (err == HT_OK) {
+        err = await_work(s, HTI_WORK_OF_LAST, until_ms);
+    }
+    if (err != HT_OK || s->has_cut) {
+        hti_work_log_cut(s->node,
+                         err != HT_OK ? HTI_WORK_ANY : HTI_WORK_ERRANDS);
+    }
+    return err;
+}
+
+ht_err hti_stop_drain(struct hti_server *server,
+                      const struct hti_stop_plan *plan)
+{
+    ht_node *node = server->node;
+    uint64_t began_ms = ht_now_ms(node), end_ms = began_ms + plan->drain_ms;
+    uint64_t until_ms, never = 0;
+    bool is_first =
+        atomic_compare_exchange_strong(&server->left_ms, &never, began_ms + 1);
+    struct stop s = {.server = server,
+                     .node = node,
+                     .flush = {.told_ms = server->left_ms - 1,
+                               .silence_ms = MIN(HTI_FLUSH_SILENCE_MS,
+                                                 plan->finish_ms / 2)}};
+    ht_err err;
+
+    if (is_first) {
+        hand_over(&s, plan);
+    }
+    until_ms = MIN(end_ms, ht_now_ms(node) + plan->finish_ms);
+    hti_server_stop_listening(server);
+    hti_rt_drain(node, plan->drain_ms != HT_INFINITE
+                           ? hti_stop_left_ms(node, until_ms)
+                           : HT_INFINITE);
+    err = finish(&s, MIN(until_ms, end_ms - plan->drain_ms / RELEASE_SHARE));
+    hti_stop_hooks_run(server, HT_STOP_RELEASE,
+                       MIN(end_ms, ht_now_ms(node) + plan->drain_ms / 3));
+    if (err == HT_OK) {
+        until_ms = MAX(until_ms, MIN(end_ms, ht_now_ms(node) + REST_MS));
+    }
+    err = finish_rest(&s, until_ms);
+    hti_rt_refuse(node);
+    return err;
+}
+
+/* A call that reaches an ended actor is refused, so that `tries` repeats it.
+ * If the link closed first, its caller could not know that it was not done.
+ * Nobody looks for the actors of a hidden node. */
+void hti_stop_conclude(struct hti_server *server)
+{
+    uint64_t end_ms = atomic_load(&server->end_ms);
+    uint64_t until_ms = ht_now_ms(server->node) + CONCLUDE_MS;
+    struct stop s = {
+        .server = server,
+        .flush = {.silence_ms = CONCLUDE_MS, .is_last_round = true}};
+
+    until_ms = end_ms != 0 ? MIN(end_ms, until_ms) : until_ms;
+    hti_stop_hooks_run(server, HT_STOP_ENDED, until_ms);
+    if (server->left_ms != 0 && !server->settings->c.hidden) {
+        (void)hti_stop_wait(server, has_all_arrived, &s, until_ms);
+    }
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stop.h - the orderly stop of a node.  ht_node_drain() and ht_run() share it,
+ * and so do Python, a subprocess and a simulated node, which all stop as
+ * ht_run() does.
+ *
+ * Thread: any that runs no callback. */
+#ifndef HTI_NODE_STOP_H
+#define HTI_NODE_STOP_H
+
+#include "node/server/server.h"
+
+struct hti_stop_plan {
+    const char *why;    /* for the logs of the peers */
+    uint32_t within_ms; /* the time that the peers are told */
+    /* The limits of the whole drain, and of its two parts. */
+    uint32_t drain_ms, hand_over_ms, finish_ms;
+    void (*drain_parts)(void *arg); /* may be NULL */
+    void *arg;
+};
+
+/* Leaves the cluster, hands over, and finishes the node's work.  A second call
+ * only finishes the work.  Returns HT_ETIMEDOUT if some was left. */
+ht_err hti_stop_drain(struct hti_server *server,
+                      const struct hti_stop_plan *plan);
+/* Takes the step between the end of the actors and the close of the links. */
+void hti_stop_conclude(struct hti_server *server);
+/* Stops accepting connections, and ends the registration with epmd.  A second
+ * call does nothing. */
+void hti_server_stop_listening(struct hti_server *server);
+
+#endif /* HTI_NODE_STOP_H */
