@@ -10,6 +10,7 @@
 
 #include "actor/ask/proxy.h"
 #include "actor/registry/groups.h"
+#include "actor/state/peer_state.h"
 
 struct head {
     ht_ref ref;
@@ -129,6 +130,17 @@ static bool has_room(const struct hti_proxy *c, size_t bytes)
                           hti_quota_may_keep(c->self->node, c->quota));
 }
 
+static void end_leg(struct hti_proxy *c)
+{
+    const struct hti_growing *all = &c->answers;
+
+    if (--c->legs_open == 0) {
+        hti_proxy_finish(
+            c, all->failed ? &(ht_reply){.err = HT_ENOMEM, .reason = ""}
+                           : &(ht_reply){HT_OK, "", all->data, all->len, NULL});
+    }
+}
+
 void hti_gather_add(struct hti_proxy *c,
                     const struct hti_leg *leg,
                     const ht_reply *reply)
@@ -147,11 +159,28 @@ void hti_gather_add(struct hti_proxy *c,
     append(all, reason, head.reason_size);
     append(all, reply->data, head.len);
     hti_quota_keep(c->self->node, c->quota, all->len - before);
-    if (--c->legs_open == 0) {
-        hti_proxy_finish(
-            c, all->failed ? &(ht_reply){.err = HT_ENOMEM, .reason = ""}
-                           : &(ht_reply){HT_OK, "", all->data, all->len, NULL});
+    end_leg(c);
+}
+
+/* A node withdraws its members before its link closes, so a member's call that
+ * is lost with the link shows a crash.  A node as a whole is a target until the
+ * close.  A caller that has listed refs gets an answer for each. */
+bool hti_gather_skip(struct hti_proxy *c,
+                     const struct hti_leg *leg,
+                     ht_err err,
+                     bool sent)
+{
+    bool by_name = c->dest->name != NULL;
+    bool is_gone =
+        err == HT_ENOPROC ||
+        ((by_name || !sent) && (err == HT_ENODEDOWN || err == HT_ENOCONN));
+
+    if (!is_gone || (!by_name && c->dest->group == NULL) ||
+        !hti_peer_has_left(c->self->node, leg->node)) {
+        return false;
     }
+    end_leg(c);
+    return true;
 }
 
 void hti_gather_fini(struct hti_proxy *c)

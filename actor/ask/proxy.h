@@ -47,6 +47,7 @@ struct hti_leg {
     ht_err doubt; /* of the latest try that may have been done, or HT_OK */
     struct hti_backoff backoff;
     ht_call_id call; /* the latest try */
+    uint64_t node;   /* to which a try has last been sent, or 0 */
     ht_ref ref;      /* of a gathering; pid 0: by name */
     size_t name_at;  /* of its node, in hti_proxy.names */
 };
@@ -119,6 +120,12 @@ void hti_gather_begin(struct hti_proxy *proxy);
 void hti_gather_add(struct hti_proxy *proxy,
                     const struct hti_leg *leg,
                     const ht_reply *reply);
+/* Leaves a target out of the answers if its error means only that its node has
+ * left in order.  Returns whether it has done so. */
+bool hti_gather_skip(struct hti_proxy *c,
+                     const struct hti_leg *leg,
+                     ht_err err,
+                     bool sent);
 void hti_gather_fini(struct hti_proxy *proxy);
 
 /* stream.c */
