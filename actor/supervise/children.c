@@ -214,10 +214,13 @@ ht_err hti_sup_child_track(struct hti_sup *sup, struct hti_sup_child *child)
 ht_err hti_sup_child_start(struct hti_sup *sup, struct hti_sup_child *child)
 {
     ht_node *node = ht_actor_node(sup->self);
+    bool may_move = child->remote != NULL && child->remote->node == NULL &&
+                    child->restart == HT_PERMANENT;
     ht_err err =
         child->remote != NULL
             ? hti_deputy_start(node, child->id, child->remote, child->health,
-                               sup->period_ms, child->shutdown_ms, &child->ref)
+                               sup->period_ms, child->shutdown_ms, may_move,
+                               &child->ref)
             : hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD,
                                 &child->ref);
 
@@ -227,6 +230,10 @@ ht_err hti_sup_child_start(struct hti_sup *sup, struct hti_sup_child *child)
     if (err != HT_OK) {
         child->ref = (ht_ref){0, 0};
         return err;
+    }
+    /* Without memory for this, the child ends with its node. */
+    if (may_move) {
+        (void)!ht_monitor_nodes(sup->self, true);
     }
     child->start_due = false;
     hti_sup_requeue(sup, child);

@@ -12,6 +12,7 @@
 #include "actor/run/lifecycle.h"
 #include "actor/send/send.h"
 #include "actor/state/birth.h"
+#include "actor/state/peer_state.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/kind.h"
 #include "actor/supervise/kind_wire.h"
@@ -40,6 +41,8 @@ struct deputy {
     /* None: it does not run.  It is written under the directory lock. */
     ht_ref child;
     bool is_spawning;
+    bool may_move;  /* It is permanent, and may run on any node. */
+    bool is_moving; /* Its node was asked to retire it. */
     bool
         is_draining; /* the stop waits until the child has answered its calls */
     bool has_left_groups;    /* the child has answered a request to drain */
@@ -102,6 +105,71 @@ static void set_child(ht_actor *self, ht_ref child)
     }
 }
 
+/* Calls the actor of the kind on the child's node with a step for the child. */
+static ht_err ask_kind(ht_actor *self,
+                       enum hti_spawn_step step,
+                       uint32_t timeout_ms,
+                       ht_reply_fn on_reply)
+{
+    const struct deputy *d = self->state;
+    const struct hti_spawn_request request = {.step = step,
+                                              .token = d->child.pid};
+    char on[HTI_NAME_BYTES_MAX + 1], kind[HTI_KIND_ACTOR_SIZE];
+    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
+
+    hti_name_node(self->node, d->child.node, on, sizeof(on));
+    hti_kind_actor_name(kind, d->spec->kind);
+    return ht_call_name_async(self, on, kind, HTI_KIND_SPAWN, bytes,
+                              hti_spawn_request_write(bytes, &request),
+                              timeout_ms, on_reply, NULL, NULL);
+}
+
+/* ---- moving ------------------------------------------------------------- */
+
+/* A node up to release 0.6.0 refuses the request, and the child ends with it.
+ */
+static void on_retire_answer(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct deputy *d = self->state;
+
+    (void)arg;
+    d->is_moving = reply->err == HT_OK;
+}
+
+static void move_if_due(ht_actor *self)
+{
+    struct deputy *d = self->state;
+    ht_node *node = self->node;
+    ht_ref other;
+
+    if (d->may_move && !d->is_moving && d->stop_text == NULL &&
+        node->hands_over_until_ms == 0 &&
+        hti_peer_has_left(node, d->child.node) &&
+        ht_group_pick(node, HT_SCOPE_KINDS, d->spec->kind, false, &other) ==
+            HT_OK &&
+        !hti_peer_has_left(node, other.node) &&
+        !hti_node_is_unreachable(node, other.node)) {
+        d->is_moving = ask_kind(self, HTI_SPAWN_RETIRE, HT_INFINITE,
+                                on_retire_answer) == HT_OK;
+    }
+}
+
+static ht_err on_leaving(ht_actor *self, void *letter)
+{
+    ht_letter_free(letter);
+    move_if_due(self);
+    return HT_OK;
+}
+
+void hti_deputy_tell_leaving(ht_node *node, ht_ref deputy)
+{
+    void *letter = ht_letter_new(0);
+
+    if (letter != NULL) {
+        ht_letter_send(node, deputy, letter, on_leaving, ht_letter_free);
+    }
+}
+
 /* ---- stopping ----------------------------------------------------------- */
 
 /* Returns whether the deputy ends without the exit of a child that is overdue.
@@ -135,22 +203,12 @@ static void on_drain_answer(ht_actor *self, const ht_reply *reply, void *arg)
 static bool ask_to_drain(ht_actor *self, uint64_t now_ms)
 {
     const struct deputy *d = self->state;
-    const struct hti_spawn_request request = {.step = HTI_SPAWN_DRAIN,
-                                              .token = d->child.pid};
     uint64_t until_ms = self->node->drains_until_ms;
-    char on[HTI_NAME_BYTES_MAX + 1], kind[HTI_KIND_ACTOR_SIZE];
-    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
 
-    if (now_ms >= until_ms || ht_ref_is_none(d->child) ||
-        hti_is_local(self->node, d->child)) {
-        return false;
-    }
-    hti_name_node(self->node, d->child.node, on, sizeof(on));
-    hti_kind_actor_name(kind, d->spec->kind);
-    return ht_call_name_async(self, on, kind, HTI_KIND_SPAWN, bytes,
-                              hti_spawn_request_write(bytes, &request),
-                              (uint32_t)(until_ms - now_ms), on_drain_answer,
-                              NULL, NULL) == HT_OK;
+    return now_ms < until_ms && !ht_ref_is_none(d->child) &&
+           !hti_is_local(self->node, d->child) &&
+           ask_kind(self, HTI_SPAWN_DRAIN, (uint32_t)(until_ms - now_ms),
+                    on_drain_answer) == HT_OK;
 }
 
 /* Takes the next step of a stop.  A spawn that is under way is awaited, because
@@ -256,6 +314,7 @@ static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
     }
     hti_child_set_state(d->health, HTI_CHILD_WELL);
     wake_after(self, HTI_PROBATION_MS);
+    move_if_due(self);
 }
 
 /* Returns whether the child is held back, and then starts the timer. */
@@ -355,8 +414,10 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     if (why->kind == HT_EXIT_NOCONNECTION && d->is_on_probation) {
         (void)note_if_lost(self, from.node);
     }
-    if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL ||
-        hti_begins(why->text, HTI_LINKED_SHUTDOWN)) {
+    if (why->kind == HT_EXIT_DRAINED && d->is_moving) {
+        end(self, HT_EXIT_NOCONNECTION, HTI_NODE_STOPS);
+    } else if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL ||
+               hti_begins(why->text, HTI_LINKED_SHUTDOWN)) {
         end(self, why->kind, why->text);
     } else if (hti_pid_process(from.pid) != 0 &&
                strcmp(why->text, HTI_NODE_STOPS) == 0) {
@@ -554,6 +615,7 @@ ht_err hti_deputy_start(ht_node *node,
                         struct hti_child_health *health,
                         uint32_t pause_max_ms,
                         uint32_t shutdown_ms,
+                        bool may_move,
                         ht_ref *ret_ref)
 {
     size_t id_size = strlen(id) + 1;
@@ -567,6 +629,7 @@ ht_err hti_deputy_start(ht_node *node,
         d->spec->link = true;
         d->spec->monitor = false;
         d->shutdown_ms = shutdown_ms;
+        d->may_move = may_move;
         d->health = hti_child_health_ref(health);
         memcpy(d->id, id, id_size);
         hti_backoff_init(&d->backoff, PAUSE_MIN_MS, pause_max_ms);

@@ -12,6 +12,9 @@
  * child.  It ends without that exit only after the kill, and only if the
  * child's node cannot be reached or its own node has no time left.
  *
+ * If the node of a permanent child leaves and another node could run it, the
+ * deputy asks that node to retire the child (retire.h).
+ *
  * If an upgrade carries the child, the successor links to the deputy before it
  * is restored, so it can never outlive the deputy.  When the upgrade is
  * certain, the old child tells the deputy to follow the successor.  If that
@@ -33,7 +36,11 @@ ht_err hti_deputy_start(ht_node *node,
                         struct hti_child_health *health,
                         uint32_t pause_max_ms,
                         uint32_t shutdown_ms,
+                        bool may_move,
                         ht_ref *ret_ref);
+
+/* Tells a deputy that some node has announced its end. */
+void hti_deputy_tell_leaving(ht_node *node, ht_ref deputy);
 
 /* Tells the deputy of self, if it has one, that the actor heir of the same node
  * has taken its place.  It is for a callback of self, in a subprocess. */

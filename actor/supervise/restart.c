@@ -243,6 +243,18 @@ static ht_err child_ended(struct hti_sup *sup,
     return hti_sup_advance(sup);
 }
 
+/* The supervisor watches the nodes for all its deputies, or each client that
+ * connects would wake every one of them. */
+static void tell_deputies(const struct hti_sup *sup)
+{
+    for (const struct hti_sup_child *c = sup->children; c != NULL;
+         c = c->hh.next) {
+        if (c->remote != NULL) {
+            hti_deputy_tell_leaving(ht_actor_node(sup->self), c->ref);
+        }
+    }
+}
+
 ht_err hti_sup_event(ht_actor *self, const ht_event *event)
 {
     struct hti_sup *sup = ht_state(self);
@@ -265,6 +277,9 @@ ht_err hti_sup_event(ht_actor *self, const ht_event *event)
         if (sup->stopping != NULL) {
             ht_kill(ht_actor_node(self), sup->stopping->ref);
         }
+    } else if (event->kind == HT_EVENT_NODE &&
+               event->u.node.event == HT_NODE_LEAVING) {
+        tell_deputies(sup);
     } else if (event->kind == HT_EVENT_DOWN) {
         struct hti_sup_child *child =
             hti_sup_child_by_ref(sup, event->u.down.ref);
