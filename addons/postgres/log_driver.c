@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <hardtack/node.h>
+#include <hardtack/stop.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -239,6 +240,7 @@ static ht_err init(ht_actor *self, void *arg)
     struct driver *driver = arg;
 
     driver->self = self;
+    ht_set_background(self, true); /* as the member that it works for */
     return HT_OK;
 }
 

@@ -3,10 +3,15 @@
  * key-value store on a node.  A node that keeps a replica runs two actors: a
  * Raft member, and the front, which is the local proxy that forwards requests
  * to the leader.  Any other node can start a front alone. */
+#include <hardtack/args.h>
 #include <hardtack/kv.h>
 #include <hardtack/layer.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
+#include <hardtack/raft.pb-c.h>
+#include <hardtack/service.h>
+#include <hardtack/stop.h>
+#include <hardtack/wait.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +27,9 @@
 #include "addons/store/raft/tools.h"
 #include "base/report/invalid.h"
 #include "base/report/setting.h"
+
+/* How long a member that ends waits for another one to lead. */
+#define TRANSFER_MS 3000u
 
 struct ht_kv {
     ht_node *node;
@@ -131,6 +139,57 @@ ht_err hts_kv_check_config(const ht_kv_config *from)
     return hts_raft_check_config(&raft);
 }
 
+struct succession {
+    ht_raft_status status;
+    unsigned staying; /* the other voters that are connected, and stay */
+};
+
+static void count_staying(const ht_peer_info *peer, void *arg)
+{
+    struct succession *s = arg;
+
+    for (uint32_t i = 0; i < s->status.members_count; i++) {
+        s->staying += peer->node != 0 && !peer->leaving &&
+                      s->status.members[i].voter &&
+                      strcmp(s->status.members[i].node, peer->name) == 0;
+    }
+}
+
+void hts_kv_hand_over_lead(ht_raft *raft, uint32_t timeout_ms)
+{
+    Hardtack__Raft__NodeRequest anybody = HARDTACK__RAFT__NODE_REQUEST__INIT;
+    ht_node *node = ht_raft_node(raft);
+    struct succession s = {.staying = 0};
+    ht_args args = HT_ARGS_INIT;
+    ht_reply reply = {0};
+
+    ht_raft_status_get(raft, &s.status);
+    ht_peer_each(node, count_staying, &s);
+    if (s.status.role != HT_RAFT_LEADER || s.staying == 0 || timeout_ms == 0 ||
+        !ht_may_wait(node)) {
+        return;
+    }
+    ht_args_message(&args, &anybody.base);
+    if (ht_args_call_wait(node, ht_raft_ref(raft), "RaftTransfer", &args,
+                          timeout_ms < TRANSFER_MS ? timeout_ms : TRANSFER_MS,
+                          &reply) != HT_OK) {
+        ht_node_log(node, HT_LOG_WARN, "HT-KV-TRANSFER", "err=%s text=\"%s\"",
+                    ht_errname(reply.err), reply.reason);
+    }
+    ht_reply_fini(&reply);
+}
+
+/* The member runs until it is freed, so it may have been elected again when the
+ * node's work is done. */
+static void
+on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *raft)
+{
+    (void)node;
+    if (step == HT_STOP_REDIRECT || step == HT_STOP_RELEASE) {
+        hts_kv_hand_over_lead(raft, timeout_ms);
+    }
+}
+
 ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
 {
     ht_kv_config config;
@@ -174,6 +233,10 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
         err =
             hts_kv_front_start(node, &config, &kv->member.own, &kv->front_ref);
     }
+    if (err == HT_OK && kv->raft != NULL &&
+        ht_stop_hook_add(node, on_stop, kv->raft) == HT_ENOMEM) {
+        err = HT_ENOMEM;
+    }
     if (err != HT_OK) {
         ht_kv_free(kv);
         return err;
@@ -205,6 +268,7 @@ void ht_kv_free(ht_kv *kv)
     if (kv == NULL || !ht_node_let_work(kv->node, 0)) {
         return;
     }
+    ht_stop_hook_remove(kv->node, on_stop, kv->raft);
     end_actor(kv->node, kv->front_ref, NULL);
     end_actor(kv->node, kv->table.ref, &kv->table.running);
     ht_metrics_remove(kv->node, &kv->member);

@@ -17,10 +17,6 @@
 #include "addons/store/raft/settings.h"
 #include "addons/store/raft/tools.h"
 #include "base/report/setting.h"
-#include "hardtack/raft.pb-c.h"
-
-/* How long a member that ends waits for another one to lead. */
-#define TRANSFER_MS 3000u
 
 #define KV(kind, field)                                                        \
     .type = HT_SETTING_##kind, .at = offsetof(ht_kv_config, field)
@@ -173,40 +169,13 @@ static void stop(void *part)
     ht_kv_free(part);
 }
 
-/* Else the others would wait until they miss their leader. */
-static void hand_over_lead(ht_raft *raft)
-{
-    Hardtack__Raft__NodeRequest anybody = HARDTACK__RAFT__NODE_REQUEST__INIT;
-    ht_node *node = ht_raft_node(raft);
-    uint32_t left_ms = ht_node_time_left(node);
-    ht_args args = HT_ARGS_INIT;
-    ht_reply reply = {0};
-    ht_raft_status status;
-
-    ht_raft_status_get(raft, &status);
-    if (status.role == HT_RAFT_LEADER && status.members_count > 1 &&
-        left_ms > 0) {
-        ht_args_message(&args, &anybody.base);
-        if (ht_args_call_wait(node, ht_raft_ref(raft), "RaftTransfer", &args,
-                              left_ms < TRANSFER_MS ? left_ms : TRANSFER_MS,
-                              &reply) != HT_OK) {
-            ht_node_log(node, HT_LOG_WARN, "HT-KV-TRANSFER",
-                        "err=%s text=\"%s\"", ht_errname(reply.err),
-                        reply.reason);
-        }
-        ht_reply_fini(&reply);
-    }
-}
-
-/* Members send to each other all the time, so the node would never become
- * idle. */
 static void drain(void **part)
 {
-    if (ht_kv_raft(*part) != NULL) {
-        hand_over_lead(ht_kv_raft(*part));
+    ht_raft *raft = ht_kv_raft(*part);
+
+    if (raft != NULL) {
+        hts_kv_hand_over_lead(raft, ht_node_time_left(ht_raft_node(raft)));
     }
-    ht_kv_free(*part);
-    *part = NULL;
 }
 
 const ht_part ht_kv_part = {

@@ -4,10 +4,16 @@
  * rules. */
 #include "addons/store/kv/client/local_lease.h"
 
+#include <hardtack/args.h>
 #include <hardtack/layer.h>
+#include <hardtack/stop.h>
+#include <hardtack/wait.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
+#include "addons/store/kv/front/front.h"
 #include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/messages.h"
 #include "addons/store/kv/request/system_keys.h"
@@ -111,5 +117,66 @@ void hts_kv_local_lease_restored(struct hts_kv_local_lease *lease,
 {
     if (lease->id != 0 && lease->id <= since) {
         lose(lease);
+    }
+}
+
+/* ---- the end of the node ------------------------------------------------- */
+
+struct revocation {
+    uint64_t lease;
+    char store[];
+};
+
+/* This process has no actors left.  So the request goes to the front of its
+ * parent, or to that of a member. */
+static void
+revoke_now(ht_node *node, const struct revocation *r, uint32_t timeout_ms)
+{
+    LeaseRequest request = HARDTACK__KV__LEASE_REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+    ht_reply reply = {0};
+    char name[80];
+    ht_ref front;
+
+    hts_kv_front_name(r->store, name);
+    front = ht_whereis(node, name);
+    if (ht_ref_is_none(front) &&
+        ht_group_pick(node, HTI_KV_SCOPE, r->store, false, &front) != HT_OK) {
+        return;
+    }
+    request.lease = r->lease;
+    ht_args_message(&args, &request.base);
+    if (ht_may_wait(node)) {
+        (void)!ht_args_call_wait(node, front, "LeaseRevoke", &args, timeout_ms,
+                                 &reply);
+        ht_reply_fini(&reply);
+    } else {
+        (void)!ht_args_cast(node, front, "LeaseRevoke", &args);
+    }
+}
+
+static void
+on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *revocation)
+{
+    if (step == HT_STOP_ENDED) {
+        if (timeout_ms > 0) {
+            revoke_now(node, revocation, timeout_ms);
+        }
+        free(revocation);
+    }
+}
+
+void hts_kv_local_lease_revoke_at_end(const struct hts_kv_local_lease *lease,
+                                      const char *store)
+{
+    size_t size = strlen(store) + 1;
+    struct revocation *r = lease->id != 0 ? malloc(sizeof(*r) + size) : NULL;
+
+    if (r != NULL) {
+        r->lease = lease->id;
+        memcpy(r->store, store, size);
+        if (ht_stop_hook_add(lease->node, on_stop, r) != HT_OK) {
+            free(r);
+        }
     }
 }

@@ -61,4 +61,9 @@ void hts_kv_local_lease_tick(struct hts_kv_local_lease *lease);
 void hts_kv_local_lease_restored(struct hts_kv_local_lease *lease,
                                  uint64_t since);
 
+/* Revokes the lease when all actors of the node have ended.  If that fails, the
+ * lease expires. */
+void hts_kv_local_lease_revoke_at_end(const struct hts_kv_local_lease *lease,
+                                      const char *store);
+
 #endif /* HTI_KV_CLIENT_LOCAL_LEASE_H */

@@ -16,6 +16,7 @@
 #include <hardtack/args.h>
 #include <hardtack/layer.h>
 #include <hardtack/service.h>
+#include <hardtack/stop.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +29,9 @@
 #include "base/text/utf8.h"
 
 #define LEASE_DEFAULT_MS 10000u
-#define NAMES_MAX        65536u
+/* A node that stops waits this long for the store to release its names. */
+#define RELEASE_MS 1000u
+#define NAMES_MAX  65536u
 /* Further names get no group, which leaves to the program half of the groups
  * that a peer of an older release keeps. */
 #define ANNOUNCED_MAX 32768u
@@ -81,7 +84,8 @@ struct names {
     struct name *again; /* LEAVING, and their last request has failed */
     struct hts_kv_local_lease lease; /* keeps all the names */
     size_t announced;
-    bool has_warned; /* that a name is not announced */
+    bool has_warned;  /* that a name is not announced */
+    bool has_retired; /* The node stops, and starts no more singletons. */
     char store_name[65];
 };
 
@@ -582,7 +586,8 @@ static void on_claim(Names *service,
         ht_fail(data, HT_ENOPROC, "no such actor on this node");
         return;
     }
-    if (find(names, in->name, is_in_the_way) != NULL) {
+    if (find(names, in->name, is_in_the_way) != NULL ||
+        (names->has_retired && is_of_runner(in->name))) {
         ClaimReply taken = HARDTACK__KV__CLAIM_REPLY__INIT;
 
         taken.node = (char *)(uintptr_t)ht_node_name(names->node);
@@ -734,6 +739,43 @@ static void on_find(Names *service,
                              finding);
 }
 
+/* ---- the stop of the node ------------------------------------------------ */
+
+static bool retire_singletons(ht_actor *self)
+{
+    struct names *names = ht_state(self);
+
+    names->has_retired = true;
+    for (struct name *name = names->all; name != NULL; name = name->hh.next) {
+        if (is_of_runner(name->text)) {
+            (void)!ht_cast(names->node, name->ref, HTI_KV_RETIRE, NULL, 0);
+        }
+    }
+    return true;
+}
+
+static bool has_released(ht_actor *self)
+{
+    const struct names *names = ht_state(self);
+
+    return names->in_state[NAME_LEAVING] == NULL &&
+           names->in_state[NAME_GONE] == NULL;
+}
+
+static void
+on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *arg)
+{
+    ht_ref names = ht_whereis(node, HTI_KV_NAMES);
+
+    (void)arg;
+    if (step == HT_STOP_RETIRE) {
+        (void)ht_stop_await(node, names, retire_singletons, timeout_ms);
+    } else if (step == HT_STOP_RELEASE) {
+        (void)ht_stop_await(node, names, has_released,
+                            timeout_ms < RELEASE_MS ? timeout_ms : RELEASE_MS);
+    }
+}
+
 /* ---- the actor ----------------------------------------------------------- */
 
 static ht_err on_init(ht_actor *self, void *arg)
@@ -746,6 +788,7 @@ static ht_err on_init(ht_actor *self, void *arg)
 
     ht_set_state(self, names);
     names->self = self;
+    ht_set_background(self, true); /* Standby runners call it all the time. */
     if (err == HT_OK) {
         err = ht_stub_new(names->node, front, &hardtack__kv__store__descriptor,
                           &names->store);
@@ -755,6 +798,10 @@ static ht_err on_init(ht_actor *self, void *arg)
         ht_stub_set_timeout(names->store, HT_INFINITE);
         names->lease.store = names->store;
         err = ht_timer_start(self, every, every, names, &timer);
+    }
+    if (err == HT_OK &&
+        ht_stop_hook_add(names->node, on_stop, NULL) == HT_ENOMEM) {
+        err = HT_ENOMEM;
     }
     return err;
 }
@@ -804,6 +851,11 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
     struct names *names = ht_state(self);
 
     (void)why;
+    /* The holders may outlive this actor, and keep their names until they end.
+     */
+    if (names->all != NULL) {
+        hts_kv_local_lease_revoke_at_end(&names->lease, names->store_name);
+    }
     while (names->all != NULL) {
         struct name *name = names->all;
 

@@ -28,4 +28,7 @@ HT_MUSTUSE ht_err hts_kv_names_start(ht_node *node,
                                      ht_ref *ret_ref);
 bool hts_kv_global_name_valid(const char *name, size_t max);
 
+/* This cast tells a singleton's runner that its node's other work is done. */
+#define HTI_KV_RETIRE "HtSingletonRetire"
+
 #endif /* HTI_KV_CLIENT_NAMES_H */

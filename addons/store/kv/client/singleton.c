@@ -15,11 +15,15 @@
  *   claiming  It waits for the result, and is idle again if another runner won.
  *   held      It has the name, runs the instance, and restarts the instance if
  *             that ends.  If the name is lost, the runner kills the instance
- *             and is idle again. */
+ *             and is idle again.
+ *
+ * When its node stops, the runner retires the instance, and then releases the
+ * name. */
 #include <hardtack/args.h>
 #include <hardtack/kv.h>
 #include <hardtack/layer.h>
 #include <hardtack/service.h>
+#include <hardtack/stop.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,6 +56,8 @@ struct runner {
     bool held;          /* we have the runner's name */
     bool refused;       /* the last claim was refused, and that was logged */
     bool stopping;      /* end when the instance has ended */
+    bool retired;       /* Its node stops, so it runs no further instance. */
+    uint32_t look_ms;   /* the pause before the next look */
     ht_ref instance;    /* none: no instance runs */
     ht_monitor_id monitor;
     ht_timer_id timer; /* held: of the next restart; else of the next look */
@@ -89,7 +95,10 @@ static void look_later(struct runner *runner)
 {
     uint32_t past_ms = (uint32_t)(ht_now_ms(runner->node) % LOOK_STEP_MS);
 
-    (void)wake_after(runner, LOOK_MS - past_ms);
+    (void)wake_after(runner, runner->look_ms - past_ms);
+    runner->look_ms = runner->look_ms < LOOK_MS / 2
+                          ? runner->look_ms + LOOK_STEP_MS
+                          : LOOK_MS;
 }
 
 /* ---- claiming ------------------------------------------------------------ */
@@ -169,7 +178,7 @@ static void look(struct runner *runner)
 {
     Hardtack__Kv__FindRequest request = HARDTACK__KV__FIND_REQUEST__INIT;
 
-    if (runner->asking || runner->stopping ||
+    if (runner->asking || runner->stopping || runner->retired ||
         !ht_ref_is_none(runner->instance)) {
         return;
     }
@@ -233,6 +242,10 @@ static void run_instance(struct runner *runner)
         !ht_ref_is_none(runner->instance)) {
         return;
     }
+    if (runner->retired) {
+        release(runner);
+        return;
+    }
     if (ht_spawn(runner->node, &runner->spec, &runner->instance) != HT_OK) {
         runner->instance = (ht_ref){0, 0};
         restart_later(runner);
@@ -244,6 +257,7 @@ static void run_instance(struct runner *runner)
         restart_later(runner);
         return;
     }
+    ht_drain_last(runner->node, runner->instance);
     claim(runner, runner->name, runner->instance, on_named);
 }
 
@@ -256,6 +270,8 @@ static void on_instance_down(struct runner *runner)
             release(runner);
         }
         (void)ht_stop(runner->node, ht_self(runner->self), NULL);
+    } else if (runner->held && runner->retired) {
+        release(runner);
     } else if (runner->held) {
         restart_later(runner);
     } else {
@@ -283,6 +299,26 @@ static void on_stop(struct runner *runner)
     }
 }
 
+/* After an error, the instance ends with the node. */
+static void on_retire(struct runner *runner)
+{
+    runner->retired = true;
+    if (!ht_ref_is_none(runner->instance)) {
+        (void)!ht_retire(runner->node, runner->instance);
+    } else if (runner->held) {
+        release(runner);
+    }
+}
+
+/* The holder has left the group of its name, which will be free soon. */
+static void on_holder_left(struct runner *runner)
+{
+    runner->look_ms = LOOK_STEP_MS;
+    if (!runner->held && !runner->asking) {
+        look_later(runner);
+    }
+}
+
 /* ---- the runner's actor -------------------------------------------------- */
 
 static ht_err on_init(ht_actor *self, void *arg)
@@ -301,6 +337,9 @@ static ht_err on_init(ht_actor *self, void *arg)
         ht_stub_set_timeout(runner->names, HT_INFINITE);
         err = wake_after(runner, 0);
     }
+    if (err == HT_OK) {
+        err = ht_group_monitor(self, HT_GLOBAL_SCOPE, runner->name);
+    }
     return err;
 }
 
@@ -314,6 +353,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
         on_lost(runner);
     } else if (strcmp(variant, "HtSingletonStop") == 0) {
         on_stop(runner);
+    } else if (strcmp(variant, HTI_KV_RETIRE) == 0) {
+        on_retire(runner);
     } else {
         return HT_ENOVARIANT;
     }
@@ -327,6 +368,8 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     if (event->kind == HT_EVENT_DOWN &&
         event->u.down.monitor.id == runner->monitor.id) {
         on_instance_down(runner);
+    } else if (event->kind == HT_EVENT_GROUP && !event->u.group.joined) {
+        on_holder_left(runner);
     } else if (event->kind == HT_EVENT_TIMER) {
         if (runner->held) {
             run_instance(runner);
@@ -394,6 +437,7 @@ ht_err ht_singleton_start(ht_node *node, const ht_actor_spec *spec)
     runner->node = node;
     runner->spec = *spec;
     runner->spec.name = NULL;
+    runner->look_ms = LOOK_MS;
     hti_backoff_init(&runner->restarts, PAUSE_MIN_MS, PAUSE_MAX_MS);
     hti_backoff_init(&runner->looks, LOOK_MS, PAUSE_MAX_MS);
     (void)snprintf(runner->name, sizeof(runner->name), "%s", spec->name);

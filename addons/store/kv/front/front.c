@@ -8,6 +8,7 @@
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/service.h>
+#include <hardtack/stop.h>
 #include <hardtack/trace.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,6 +71,9 @@ static void pending_free(struct hts_kv_pending_call *pending)
     }
     TAILQ_REMOVE(&front->pending_calls, pending, link);
     front->waiting--;
+    if (pending->is_awaited && --front->awaited == 0) {
+        ht_set_background(front->self, true);
+    }
     front->pending_bytes -= pending->len;
     hti_free(pending->bytes);
     hti_free(pending);
@@ -211,6 +215,7 @@ static ht_err on_init(ht_actor *self, void *arg)
 
     front->self = self;
     ht_set_state(self, front);
+    ht_set_background(self, true);
     if (err == HT_OK) {
         err = announce(front);
     }

@@ -10,6 +10,7 @@
 #include <hardtack/args.h>
 #include <hardtack/layer.h>
 #include <hardtack/node.h>
+#include <hardtack/stop.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -188,6 +189,20 @@ static bool tell_fault(struct hts_kv_front *front, ht_call call)
     return true;
 }
 
+/* A drain waits for the program's requests.  Watches and Hardtack's own
+ * requests never cease, and neither do those that other nodes send to a
+ * member. */
+static bool is_awaited(const struct hts_kv_front *front,
+                       const struct method *method,
+                       ht_ref from)
+{
+    bool is_remote = from.node != 0 && from.node != ht_self(front->self).node;
+
+    return method->ask != HARDTACK__KVLOG__ASK__WHAT_CHANGES &&
+           (is_remote ? front->own == NULL
+                      : !ht_is_housekeeper(front->node, from));
+}
+
 static void serve(struct hts_kv_front *front,
                   const struct method *method,
                   ht_bytes request,
@@ -205,6 +220,10 @@ static void serve(struct hts_kv_front *front,
         return;
     }
     to->method = method->name;
+    to->is_awaited = is_awaited(front, method, ht_msg_from(msg));
+    if (to->is_awaited && front->awaited++ == 0) {
+        ht_set_background(front->self, false);
+    }
     to->wanted_ms = ht_msg_deadline_ms(msg);
     if (method->command != 0
             ? !pack_write(to, method, request)
@@ -297,7 +316,10 @@ ht_err hts_kv_front_serve(ht_actor *self, const ht_msg *msg, ht_call call)
     struct hti_pb_in in;
     ht_bytes request;
 
-    if (method == NULL || call.id == 0) {
+    /* A node that ends may be unable to wait for the end of its lease. */
+    if (method == NULL ||
+        (call.id == 0 &&
+         method->command != HARDTACK__KVLOG__COMMAND__OP_REVOKE)) {
         return serve_own(ht_state(self), msg, call);
     }
     in = hti_pb_open(ht_read_bytes(&reader));

@@ -6,6 +6,7 @@
 #include "addons/store/kv/member/member.h"
 
 #include <hardtack/args.h>
+#include <hardtack/stop.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -492,6 +493,8 @@ void hts_kv_member_start(struct hts_kv_member *member,
     member->log = log;
     member->node = ht_actor_node(self);
     member->self = self;
+    /* A front asks another member if this one ends. */
+    ht_set_background(self, true);
     member->leads = false;
     member->of_group = false;
     member->ticking = false;

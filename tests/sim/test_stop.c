@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_stop.c - nodes stop in order while other nodes send to them.  All times
+ * are simulated. */
+#include <hardtack/kv.h>
+#include <hardtack/test.h>
+
+#include "tests/lib/check.h"
+
+#define NODE(i) ht_sim_node(sim, i)
+
+enum { SEEDS = 8, SENDER = 3, BURST = 400 };
+
+static struct {
+    unsigned accepted, handled, asked, answered;
+    unsigned living, starts;
+    uint64_t ended_ms, absent_ms;
+    ht_exit_kind exit;
+    bool is_over;
+} seen;
+static const char payload[3000];
+
+/* ---- the receivers ------------------------------------------------------ */
+
+static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *method = ht_msg_variant(msg);
+
+    if (strcmp(method, "Job") == 0) {
+        seen.handled++;
+        return ht_may_wait(ht_actor_node(self)) ? ht_sleep(self, 1) : HT_OK;
+    }
+    if (strcmp(method, "Slow") == 0 || strcmp(method, "Long") == 0) {
+        return ht_timer_start(self, method[0] == 'S' ? 150 : 4000, 0,
+                              (void *)(uintptr_t)call.id, NULL);
+    }
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static ht_err answer(ht_actor *self, const ht_event *event)
+{
+    return ht_reply_ok(self, (ht_call){(uintptr_t)event->u.timer.arg}, NULL, 0);
+}
+
+static ht_err join(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_group_join(ht_actor_node(self), NULL, "workers", ht_self(self));
+}
+
+/* Its mailbox is so small that the senders' nodes set casts aside. */
+static ht_err start_worker(ht_node *node, void *arg)
+{
+    static const ht_behavior worker = {
+        .init = join, .handle = serve, .on_event = answer};
+
+    (void)arg;
+    return ht_sim_number(node) == SENDER
+               ? HT_OK
+               : ht_spawn(node,
+                          &(ht_actor_spec){.behavior = &worker,
+                                           .waits = true,
+                                           .mailbox_messages_max = 64},
+                          NULL);
+}
+
+static ht_err begin_alone(ht_actor *self, void *arg)
+{
+    (void)arg;
+    assert_int_equal(seen.living++, 0);
+    seen.starts++;
+    seen.absent_ms = ht_now_ms(ht_actor_node(self)) - seen.ended_ms;
+    return HT_OK;
+}
+
+static void end_alone(ht_actor *self, const ht_exit *why)
+{
+    seen.living--;
+    seen.exit = why->kind;
+    seen.ended_ms = ht_now_ms(ht_actor_node(self));
+}
+
+/* No two of these may live at a time. */
+static const ht_behavior unique = {.init = begin_alone,
+                                   .handle = serve,
+                                   .on_event = answer,
+                                   .terminate = end_alone};
+
+/* ---- the traffic -------------------------------------------------------- */
+
+struct traffic {
+    ht_dest to;
+    const char *method; /* "Job" is a cast */
+    uint32_t every_ms;
+};
+
+static void cast(ht_node *node, const ht_dest *to)
+{
+    seen.accepted +=
+        ht_cast_to(node, to, "Job", payload, sizeof(payload)) == HT_OK;
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const struct traffic *traffic = ht_state(self);
+    ht_sim *sim = ht_sim_of(ht_actor_node(self));
+    unsigned count = 0;
+
+    (void)arg;
+    HT_SIM_OK(sim, reply->err);
+    for (ht_answer a = {0}; traffic->to.all && ht_answer_next(reply, &a);) {
+        HT_SIM_OK(sim, a.reply.err);
+        count++;
+    }
+    HT_SIM_CHECK(sim, !traffic->to.all || count > 0);
+    seen.answered++;
+}
+
+static ht_err send_one(ht_actor *self, const ht_event *event)
+{
+    const struct traffic *traffic = ht_state(self);
+
+    (void)event;
+    if (seen.is_over) {
+        return HT_OK;
+    }
+    if (strcmp(traffic->method, "Job") == 0) {
+        cast(ht_actor_node(self), &traffic->to);
+        return HT_OK;
+    }
+    seen.asked++;
+    return ht_ask_async(self, &traffic->to, traffic->method, NULL, 0, on_reply,
+                        NULL, NULL);
+}
+
+static ht_err wind(ht_actor *self, void *arg)
+{
+    const struct traffic *traffic = arg;
+
+    return ht_timer_start(self, 0, traffic->every_ms, NULL, NULL);
+}
+
+static void start_traffic(ht_sim *sim, struct traffic *traffic, size_t count)
+{
+    static const ht_behavior sender = {.init = wind, .on_event = send_one};
+
+    for (size_t i = 0; i < count; i++) {
+        CHECK_OK(ht_spawn(
+            NODE(SENDER),
+            &(ht_actor_spec){.behavior = &sender, .arg = &traffic[i]}, NULL));
+    }
+    ht_sim_run(sim, 300 + ht_sim_random(sim, 100));
+}
+
+static void check_nothing_is_lost(ht_sim *sim)
+{
+    ht_sim_run(sim, 1000);
+    seen.is_over = true;
+    ht_sim_run(sim, 5000);
+    HT_SIM_CHECK(sim, seen.accepted + seen.asked > 0);
+    HT_SIM_CHECK(sim, seen.handled == seen.accepted);
+    HT_SIM_CHECK(sim, seen.answered == seen.asked);
+}
+
+static void begin(ht_sim *sim)
+{
+    memset(&seen, 0, sizeof(seen));
+    ht_sim_run(sim, 1000);
+}
+
+static uint64_t stop_ms(ht_sim *sim, unsigned node)
+{
+    uint64_t began_ms = ht_sim_now_ms(sim);
+
+    ht_sim_stop(sim, node);
+    return ht_sim_now_ms(sim) - began_ms;
+}
+
+/* ---- groups ------------------------------------------------------------- */
+
+static const ht_sim_config workers = {
+    .nodes = 4, .latency_ms = 40, .start = start_worker};
+
+static void restart_under_casts(ht_sim *sim, void *arg)
+{
+    static struct traffic traffic[] = {
+        {{.group = "workers"}, "Job", 7},
+        {{.group = "workers", .route.by = HT_BY_LOAD}, "Job", 11},
+        {{.group = "workers", .tries = 30}, "Slow", 23},
+    };
+
+    (void)arg;
+    begin(sim);
+    start_traffic(sim, traffic, 3);
+    for (unsigned round = 0; round < 3; round++) {
+        unsigned leaves = ht_sim_random(sim, SENDER);
+
+        for (unsigned key = 0; key < BURST; key++) {
+            cast(NODE(SENDER), &(ht_dest){.group = "workers",
+                                          .route = {.by = HT_BY_KEY,
+                                                    .key = &round,
+                                                    .key_len = sizeof(round)}});
+            cast(NODE(key % 4), &traffic[0].to);
+        }
+        ht_sim_stop(sim, leaves);
+        HT_SIM_OK(sim, ht_sim_start(sim, leaves));
+        ht_sim_run(sim, 1500);
+    }
+    check_nothing_is_lost(sim);
+}
+
+TEST(test_a_group_with_a_staying_member_loses_nothing)
+{
+    ht_sim_test(&workers, SEEDS, restart_under_casts);
+}
+
+static void stop_under_calls_to_all(ht_sim *sim, void *arg)
+{
+    static struct traffic all = {{.group = "workers", .all = true}, "Ask", 5};
+
+    (void)arg;
+    begin(sim);
+    start_traffic(sim, &all, 1);
+    ht_sim_stop(sim, 0);
+    check_nothing_is_lost(sim);
+}
+
+TEST(test_a_call_to_all_gets_no_error)
+{
+    ht_sim_test(&workers, SEEDS, stop_under_calls_to_all);
+}
+
+static char chosen(ht_node *node, ht_route route)
+{
+    ht_ref ref;
+
+    CHECK_OK(ht_group_route(node, NULL, "workers", &route, &ref));
+    return ht_ref_node_name(node, ref)[1];
+}
+
+static void route_while_leaving(ht_sim *sim, void *arg)
+{
+    unsigned key = 0;
+    const ht_route by_key = {
+        .by = HT_BY_KEY, .key = &key, .key_len = sizeof(key)};
+
+    (void)arg;
+    begin(sim);
+    CHECK(chosen(NODE(0), by_key) == chosen(NODE(1), by_key));
+    CHECK_OK(ht_node_drain(NODE(0), 0));
+    for (; key < 50; key++) {
+        CHECK(chosen(NODE(0), by_key) == chosen(NODE(1), by_key));
+        CHECK(chosen(NODE(0), (ht_route){.by = HT_BY_TURN}) != '0');
+        CHECK(chosen(NODE(0), (ht_route){.by = HT_BY_LOAD}) != '0');
+        CHECK(chosen(NODE(0), (ht_route){.near = HT_NEAR_NODE}) == '0');
+    }
+    ht_sim_stop(sim, 1);
+    ht_sim_stop(sim, 2);
+    ht_sim_run(sim, 500);
+    CHECK(chosen(NODE(0), by_key) == '0');
+    CHECK(chosen(NODE(0), (ht_route){.by = HT_BY_TURN}) == '0');
+}
+
+TEST(test_a_leaving_node_chooses_itself_last)
+{
+    ht_sim_test(&workers, 1, route_while_leaving);
+}
+
+static void drain_beside_a_frozen_peer(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    begin(sim);
+    ht_sim_pause(sim, 1, 10000);
+    CHECK(stop_ms(sim, 0) < 1500);
+    CHECK_OK(ht_node_drain(NODE(2), 800));
+}
+
+TEST(test_a_frozen_peer_is_not_waited_for)
+{
+    ht_sim_test(&workers, 1, drain_beside_a_frozen_peer);
+}
+
+/* ---- global names ------------------------------------------------------- */
+
+static const ht_sim_config store = {.nodes = 4, .members = 3, .latency_ms = 5};
+
+static void move_singleton(ht_sim *sim, void *arg)
+{
+    static const ht_actor_spec one = {.name = "one", .behavior = &unique};
+    static struct traffic traffic[] = {
+        {{.global = "one"}, "Job", 3},
+        {{.global = "one", .tries = 30}, "Slow", 40},
+    };
+
+    (void)arg;
+    begin(sim);
+    CHECK_OK(ht_singleton_start(NODE(0), &one));
+    ht_sim_run(sim, 2000);
+    CHECK_OK(ht_singleton_start(NODE(1), &one));
+    start_traffic(sim, traffic, 2);
+    HT_SIM_CHECK(sim, stop_ms(sim, 0) < 4000);
+    check_nothing_is_lost(sim);
+    HT_SIM_CHECK(sim, seen.starts == 2 && seen.exit == HT_EXIT_NORMAL);
+    HT_SIM_CHECK(sim, seen.absent_ms < 500);
+}
+
+TEST(test_a_busy_singleton_moves)
+{
+    ht_sim_test(&store, SEEDS / 2, move_singleton);
+}
+
+static void release_name(ht_sim *sim, void *arg)
+{
+    ht_ref holder = ht_probe_ref(ht_probe_new(sim, 0, NULL));
+    ht_ref rival = ht_probe_ref(ht_probe_new(sim, 1, NULL));
+
+    (void)arg;
+    CHECK_OK(ht_register_global(NODE(0), "chief", holder, NULL));
+    CHECK_OK(ht_node_drain(NODE(0), 0));
+    CHECK_ERR(ht_register_global(NODE(1), "chief", rival, NULL), HT_EEXIST);
+    ht_sim_stop(sim, 0);
+    CHECK_OK(ht_register_global(NODE(1), "chief", rival, NULL));
+}
+
+TEST(test_a_name_is_released_when_its_holder_has_ended)
+{
+    ht_sim_test(&store, 2, release_name);
+}
+
+/* ---- children ----------------------------------------------------------- */
+
+static const ht_sim_config plain = {.nodes = 4};
+
+/* The child runs on node 0.  Node 1 may offer its kind too. */
+static void start_child(ht_sim *sim, ht_child_spec child, bool has_other)
+{
+    const ht_kind_spec kind = {.name = "kind", .actor.behavior = &unique};
+
+    CHECK_OK(ht_kind_add(NODE(0), &kind));
+    begin(sim);
+    CHECK_OK(ht_supervisor_start(
+        NODE(2), &(ht_supervisor_spec){.children = &child, .children_count = 1},
+        NULL));
+    ht_sim_run(sim, 1000);
+    if (has_other) {
+        CHECK_OK(ht_kind_add(NODE(1), &kind));
+    }
+    ht_sim_run(sim, 100);
+}
+
+static const ht_remote_spec anywhere = {.kind = "kind", .name = "child"};
+
+/* Few tries would not outlast the long call, so the child must serve
+ * meanwhile. */
+static void move_child(ht_sim *sim, void *arg)
+{
+    static struct traffic traffic[] = {
+        {{.name = "child"}, "Job", 3},
+        {{.name = "child", .tries = 30, .timeout_ms = 3000}, "Slow", 40},
+        {{.name = "child"}, "Long", 0},
+    };
+
+    (void)arg;
+    start_child(sim, (ht_child_spec){.remote = &anywhere}, true);
+    start_traffic(sim, traffic, 3);
+    HT_SIM_OK(sim, ht_node_drain(NODE(0), 0));
+    check_nothing_is_lost(sim);
+    HT_SIM_CHECK(sim, seen.starts == 2 && seen.exit == HT_EXIT_SHUTDOWN);
+}
+
+TEST(test_a_busy_child_moves)
+{
+    ht_sim_test(&plain, SEEDS, move_child);
+}
+
+static void keep_child(ht_sim *sim, void *child)
+{
+    start_child(sim,
+                child != NULL ? *(ht_child_spec *)child
+                              : (ht_child_spec){.remote = &anywhere},
+                child != NULL);
+    CHECK_OK(ht_node_drain(NODE(0), 0));
+    ht_sim_run(sim, 1000);
+    CHECK(seen.starts == 1 && seen.living == 1);
+}
+
+TEST(test_a_child_that_cannot_move_serves_until_the_end)
+{
+    const ht_remote_spec fixed = {.kind = "kind", .node = "n0@sim"};
+    ht_sim_config config = plain;
+
+    ht_sim_test(&config, 1, keep_child);
+    config.arg = &(ht_child_spec){.id = "child", .remote = &fixed};
+    ht_sim_test(&config, 1, keep_child);
+    config.arg = &(ht_child_spec){.remote = &anywhere, .restart = HT_TEMPORARY};
+    ht_sim_test(&config, 1, keep_child);
+}
+
+CHECK_MAIN(NULL, NULL)

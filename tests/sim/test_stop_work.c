@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_stop_work.c - which work a stop of node 0 waits for, and what serves
+ * that work.  Node 0 is the only member of the store.  All times are
+ * simulated. */
+#include <hardtack/entity.h>
+#include <hardtack/kv.h>
+#include <hardtack/stop.h>
+#include <hardtack/test.h>
+
+#include "tests/lib/check.h"
+
+enum { QUICK_MS = 500, GRACE_MS = 5000 };
+
+static ht_sim *sim;
+static ht_node *node;
+static unsigned finished;
+
+static ht_err reply_later(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return strcmp(ht_msg_variant(msg), "Never") == 0
+               ? HT_OK
+               : ht_timer_start(self, 1000, 0, (void *)(uintptr_t)call.id,
+                                NULL);
+}
+
+static ht_err reply_now(ht_actor *self, const ht_event *event)
+{
+    finished += ht_actor_node(self) == node;
+    (void)ht_reply_ok(self, (ht_call){(uintptr_t)event->u.timer.arg}, NULL, 0);
+    return HT_OK;
+}
+
+static const ht_behavior slow = {.handle = reply_later, .on_event = reply_now};
+
+static int setup(void **state)
+{
+    static const ht_part *const parts[] = {&ht_entity_part, NULL};
+
+    (void)state;
+    finished = 0;
+    CHECK_OK(ht_sim_new(
+        &(ht_sim_config){
+            .nodes = 2, .members = 1, .latency_ms = 2, .parts = parts},
+        &sim));
+    node = ht_sim_node(sim, 0);
+    CHECK_OK(ht_spawn(ht_sim_node(sim, 1),
+                      &(ht_actor_spec){.name = "slow", .behavior = &slow},
+                      NULL));
+    ht_sim_run(sim, 500);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    ht_sim_free(sim);
+    return 0;
+}
+
+static ht_ref spawn(const ht_behavior *behavior)
+{
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = behavior, .waits = true}, &ref));
+    return ref;
+}
+
+static uint64_t drain_ms(ht_node *which, uint32_t timeout_ms)
+{
+    uint64_t began_ms = ht_sim_now_ms(sim);
+
+    CHECK_OK(ht_node_drain(which, timeout_ms));
+    return ht_sim_now_ms(sim) - began_ms;
+}
+
+/* ---- the grace ---------------------------------------------------------- */
+
+static ht_err ask(ht_actor *self, const char *method, ht_reply_fn on_reply)
+{
+    return ht_call_name_async(self, "n1@sim", "slow", method, NULL, 0, 60000,
+                              on_reply, NULL, NULL);
+}
+
+static void last_step(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)arg;
+    CHECK_OK(reply->err);
+    (void)spawn(&slow);
+    finished++;
+}
+
+static void job(void *arg)
+{
+    (void)arg;
+}
+
+static void after_job(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ask(self, "Soon", last_step));
+}
+
+static void after_call(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    CHECK_OK(reply->err);
+    CHECK_OK(ht_block(self, job, after_job, NULL, arg));
+}
+
+static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)call;
+    return ask(self, ht_msg_variant(msg), after_call);
+}
+
+static const ht_behavior passing = {.handle = pass_on};
+
+TEST(test_what_a_handler_has_begun_is_finished)
+{
+    CHECK_OK(ht_cast(node, spawn(&passing), "Soon", NULL, 0));
+    CHECK(drain_ms(node, 0) < 2000 + QUICK_MS);
+    assert_int_equal(finished, 1);
+    CHECK_ERR(ht_spawn(node, &(ht_actor_spec){.behavior = &slow}, NULL),
+              HT_ECLOSED);
+}
+
+TEST(test_the_grace_ends)
+{
+    CHECK_OK(ht_cast(node, spawn(&passing), "Never", NULL, 0));
+    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
+    assert_in_range(drain_ms(node, 2000), 800, 1100);
+}
+
+static ht_err start_polls(ht_actor *self, void *arg)
+{
+    ht_msg *msg;
+
+    CHECK_OK(ht_msg_new("Never", NULL, 0, &msg));
+    CHECK_OK(ht_send_after(self, 1, ht_self(self), &msg, NULL));
+    CHECK_OK(ht_timer_start(self, 1, 10, arg, NULL));
+    return ask(self, "Never", after_call);
+}
+
+static ht_err poll_again(ht_actor *self, const ht_event *event)
+{
+    (void)event;
+    return ask(self, "Never", after_call);
+}
+
+TEST(test_what_init_and_timers_have_begun_adds_no_wait)
+{
+    static const ht_behavior poller = {
+        .init = start_polls, .handle = pass_on, .on_event = poll_again};
+
+    (void)spawn(&poller);
+    ht_sim_run(sim, 100);
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+}
+
+static void abandon_call(ht_ref to, const char *method)
+{
+    ht_probe *caller = ht_probe_new(sim, 0, NULL);
+
+    CHECK_OK(ht_probe_call(caller, to, method, NULL, 0, 60000));
+    ht_sim_run(sim, 10);
+    CHECK_OK(ht_kill(node, ht_probe_ref(caller)));
+}
+
+TEST(test_a_call_without_a_caller_gets_the_grace)
+{
+    abandon_call(spawn(&slow), "Soon");
+    CHECK(drain_ms(node, 0) < 1000 + QUICK_MS);
+    assert_int_equal(finished, 1);
+}
+
+TEST(test_the_grace_ends_in_a_pool)
+{
+    ht_pool_spec spec = {.worker.behavior = &slow};
+    ht_ref pool;
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
+    abandon_call(pool, "Never");
+    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
+}
+
+/* ---- what serves the work ----------------------------------------------- */
+
+static ht_err echo(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static void call(ht_dest to)
+{
+    ht_reply reply;
+
+    CHECK_OK(ht_ask_wait(node, &to, "Soon", NULL, 0, &reply));
+    ht_reply_fini(&reply);
+}
+
+static ht_err use_all(ht_actor *self, const ht_msg *msg, ht_call cast)
+{
+    (void)self, (void)cast;
+    call((ht_dest){.name = "slow"});
+    call((ht_dest){.name = ht_msg_variant(msg)});
+    call((ht_dest){.global = "one"});
+    CHECK_OK(ht_kv_put(node, NULL, "order", "1", 1, NULL, NULL));
+    finished++;
+    return HT_OK;
+}
+
+TEST(test_the_store_entities_and_singletons_serve_until_the_end)
+{
+    static const ht_behavior user = {.handle = use_all};
+    static const ht_behavior server = {.handle = echo};
+    const char *const entities[] = {"cart/a", "cart/b", "cart/c", "cart/d"};
+    ht_ref ref = spawn(&user);
+
+    CHECK_OK(ht_entity_host(
+        node,
+        &(ht_entity_type){.actor = {.name = "cart", .behavior = &server}}));
+    CHECK_OK(ht_singleton_start(
+        node, &(ht_actor_spec){.name = "one", .behavior = &server}));
+    ht_sim_run(sim, 3000);
+    for (unsigned i = 0; i < 4; i++) {
+        CHECK_OK(ht_cast(node, ref, entities[i], NULL, 0));
+    }
+    ht_sim_stop(sim, 0);
+    assert_int_equal(finished, 4);
+}
+
+static void on_change(ht_actor *self, const ht_kv_event *event, void *arg)
+{
+    (void)self, (void)event, (void)arg;
+}
+
+static ht_err watch(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_kv_watch_start(
+        self, &(ht_kv_watch_spec){.prefix = "a/", .on_event = on_change}, NULL);
+}
+
+TEST(test_a_watch_is_no_work)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        CHECK_OK(ht_probe_run(ht_probe_new(sim, i, NULL), watch, NULL));
+    }
+    ht_sim_run(sim, 500);
+    CHECK(drain_ms(ht_sim_node(sim, 1), 0) < QUICK_MS);
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+}
+
+/* ---- hooks -------------------------------------------------------------- */
+
+static void
+note_step(ht_node *of, ht_stop_step step, uint32_t timeout_ms, void *steps)
+{
+    CHECK(of == node && timeout_ms > 0);
+    *strchr(steps, '\0') = (char)('0' + step);
+}
+
+TEST(test_a_hook_gets_each_step_until_it_is_removed)
+{
+    char steps[16] = "", none[16] = "";
+
+    CHECK_OK(ht_stop_hook_add(node, note_step, steps));
+    CHECK_OK(ht_stop_hook_add(node, note_step, none));
+    ht_stop_hook_remove(node, note_step, none);
+    ht_sim_stop(sim, 0);
+    assert_string_equal(steps, "123456");
+    assert_string_equal(none, "");
+}
+
+CHECK_MAIN(setup, teardown)
