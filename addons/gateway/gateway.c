@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <hardtack/layer.h>
+#include <hardtack/stop.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -250,6 +251,15 @@ ht_err gw_check(ht_node *node, const ht_gateway_config *config)
     return err == HT_OK ? HT_OK : fail(node, err, why);
 }
 
+static void
+on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *gateway)
+{
+    (void)node;
+    if (step == HT_STOP_REDIRECT) {
+        gw_send_clients_away(gateway, timeout_ms);
+    }
+}
+
 ht_err ht_gateway_start(ht_node *node,
                         const ht_gateway_config *config,
                         ht_gateway **ret_gateway)
@@ -279,6 +289,9 @@ ht_err ht_gateway_start(ht_node *node,
         return fail(node, HT_ENOMEM, "");
     }
     err = build(g, config, why, sizeof(why));
+    if (err == HT_OK && ht_stop_hook_add(node, on_stop, g) == HT_ENOMEM) {
+        err = HT_ENOMEM;
+    }
     if (err != HT_OK) {
         err = fail(node, err, why);
         ht_gateway_free(g);
@@ -414,6 +427,30 @@ void ht_gateway_drain(ht_gateway *gateway, uint32_t spread_ms)
     }
 }
 
+/* How many clients a second are told to go elsewhere, when the node ends. */
+#define AWAY_PER_S 200
+
+static uint64_t connections(const ht_gateway *gateway)
+{
+    uint64_t sum = 0;
+
+    for (unsigned i = 0; i < gateway->loops_count; i++) {
+        sum += (uint64_t)atomic_load(&gateway->loops[i].gauges[GW_CONNECTIONS]);
+    }
+    return sum;
+}
+
+void gw_send_clients_away(ht_gateway *gateway, uint32_t timeout_ms)
+{
+    uint64_t until_ms = ht_now_ms(gateway->node) + timeout_ms;
+    uint64_t spread_ms = connections(gateway) * 1000 / AWAY_PER_S;
+
+    ht_gateway_drain(gateway, (uint32_t)MIN(spread_ms, timeout_ms / 2) + 1);
+    while (connections(gateway) > 0 && ht_now_ms(gateway->node) < until_ms) {
+        (void)ht_node_let_work(gateway->node, 10);
+    }
+}
+
 /* ---- the end ------------------------------------------------------------ */
 
 static bool has_actors(struct ht_gateway *g)
@@ -438,6 +475,7 @@ void ht_gateway_free(ht_gateway *g)
     if (g == NULL || !ht_node_let_work(g->node, 0)) {
         return;
     }
+    ht_stop_hook_remove(g->node, on_stop, g);
     atomic_store(&g->stopping, true);
     gw_issuers_stop(g->issuers);
     for (unsigned i = 0; i < g->loops_count; i++) {

@@ -22,8 +22,6 @@
 
 #define KIB 1024u
 #define MIB (1024u * KIB)
-/* How many clients a second are told to go elsewhere, when the node ends. */
-#define AWAY_PER_S 200
 
 #define GATEWAY(kind, field)                                                   \
     .type = HT_SETTING_##kind, .at = offsetof(ht_gateway_config, field)
@@ -356,29 +354,11 @@ static void reload(void *part, const ht_config_file *file)
     (void)ht_gateway_reload(part);
 }
 
-static uint64_t connections(const ht_gateway *gateway)
-{
-    uint64_t sum = 0;
-
-    for (unsigned i = 0; i < gateway->loops_count; i++) {
-        sum += (uint64_t)atomic_load(&gateway->loops[i].gauges[GW_CONNECTIONS]);
-    }
-    return sum;
-}
-
-/* Sends the clients away, some at a time, and waits until they have gone. */
 static void drain(void **part)
 {
-    const struct timespec pause = {.tv_nsec = 10000000};
     ht_gateway *gateway = *part;
-    uint32_t most_ms = ht_node_time_left(gateway->node) / 2;
-    uint64_t spread_ms = 1 + connections(gateway) * 1000 / AWAY_PER_S;
 
-    ht_gateway_drain(gateway,
-                     spread_ms < most_ms ? (uint32_t)spread_ms : most_ms + 1);
-    while (connections(gateway) > 0 && ht_node_time_left(gateway->node) > 0) {
-        (void)nanosleep(&pause, NULL);
-    }
+    gw_send_clients_away(gateway, ht_node_time_left(gateway->node));
 }
 
 static void stop(void *part)
