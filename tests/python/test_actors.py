@@ -7,6 +7,7 @@ import contextvars
 import gc
 import logging
 import math
+import socket
 import threading
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import InitVar, dataclass
@@ -453,6 +454,29 @@ class Ends(Pair):
         await closing
         self.assertEqual((await call, probe.seen), (-1, list(range(-1, 200))))
         self.assertIn((await down).kind, ("shutdown", "noconnection"))
+
+    async def test_a_handler_spawns_while_its_node_drains(self):
+        class Spawner(Probe):
+            async def work(self) -> int:
+                await self.wait(0)
+                child = Probe()
+                child.gate.set()
+                return await self.node.actor(self.node.spawn(child), Probe, timeout=PATIENCE).wait(7)
+
+        node, spawner = await self.node(peers=[address(self.client)]), Spawner()
+        host, port = address(node).rsplit(":", 1)
+        call = asyncio.create_task(self.client.actor(node.spawn(spawner), Spawner, timeout=PATIENCE).work())
+        await until(lambda: spawner.inside)
+        closing = asyncio.create_task(node.close())
+
+        def has_stopped_listening():
+            with socket.socket() as probe:
+                return probe.connect_ex((host, int(port))) != 0
+
+        await until(has_stopped_listening)
+        spawner.gate.set()
+        self.assertEqual(await call, 7)
+        await closing
 
     async def test_a_drain_sends_the_casts_that_wait_for_a_full_mailbox(self):
         class Sink(Probe):

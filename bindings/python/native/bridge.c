@@ -10,6 +10,8 @@
 #include <hardtack/entity.h>
 #include <hardtack/kv.h>
 #include <hardtack/postgres.h>
+#include <hardtack/stop.h>
+#include <sys/param.h>
 #endif
 
 #include "actor/run/lifecycle.h"
@@ -179,6 +181,26 @@ static ht_err ensure_admin(ht_node *node)
                : hti_admin_start(node);
 }
 
+static void await_casts(struct htpy_bridge *bridge, uint32_t timeout_ms)
+{
+    uint64_t until_ms = ht_now_ms(bridge->node) + timeout_ms;
+
+    while (atomic_load(&bridge->casts) > 0 &&
+           !atomic_load(&bridge->abandoned) &&
+           ht_now_ms(bridge->node) < until_ms) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = 2000000}, NULL);
+    }
+}
+
+/* The casts that were on their way have arrived by this step. */
+static void
+on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *bridge)
+{
+    if (step == HT_STOP_FINISH) {
+        await_casts(bridge, MIN(timeout_ms, ht_node_time_left(node)));
+    }
+}
+
 static ht_err part_start(ht_node *node, const ht_config_file *file, void **ret)
 {
     static const ht_behavior outside = {.init = outside_init,
@@ -187,7 +209,8 @@ static ht_err part_start(ht_node *node, const ht_config_file *file, void **ret)
     ht_err err = ensure_admin(node);
 
     (void)file;
-    if (err != HT_OK) {
+    if (err != HT_OK ||
+        (err = ht_stop_hook_add(node, on_stop, starting)) != HT_OK) {
         return err;
     }
     *ret = starting;
@@ -198,29 +221,24 @@ static ht_err part_start(ht_node *node, const ht_config_file *file, void **ret)
         &starting->outside);
 }
 
-static void await_casts(struct htpy_bridge *bridge, uint32_t least_ms)
+/* This runs while the gateway has its clients, which the handlers may need. */
+static void part_drain(void **arg)
 {
-    uint64_t least_end_ms = ht_now_ms(bridge->node) + least_ms;
+    struct htpy_bridge *bridge = *arg;
 
-    while (atomic_load(&bridge->casts) > 0 &&
-           !atomic_load(&bridge->abandoned) &&
-           (ht_node_time_left(bridge->node) > 0 ||
-            ht_now_ms(bridge->node) < least_end_ms)) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = 2000000}, NULL);
-    }
-}
-
-/* This runs while the store still works, which the handlers may need. */
-static void part_drain(void **bridge)
-{
-    await_casts(*bridge, 0);
+    await_casts(bridge, ht_node_time_left(bridge->node));
 }
 
 static void part_stop(void *arg)
 {
     struct htpy_bridge *bridge = arg;
 
-    await_casts(bridge, LAST_CASTS_MS);
+    await_casts(bridge, MAX(LAST_CASTS_MS, ht_node_time_left(bridge->node)));
+    if (bridge->casts > 0 && !bridge->abandoned) {
+        ht_node_log(bridge->node, HT_LOG_WARN, "HT-NODE-CUT",
+                    "name=\"(Python)\" messages=%lu",
+                    (unsigned long)bridge->casts);
+    }
     (void)pthread_rwlock_wrlock(&bridge->use);
     bridge->node = NULL;
     (void)pthread_rwlock_unlock(&bridge->use);

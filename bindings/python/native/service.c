@@ -160,11 +160,10 @@ struct spawn {
     ht_ref ref;
 };
 
-static ht_err spawn_linked(ht_actor *self, void *arg)
+static ht_err spawn_within(ht_actor *self, void *arg)
 {
     struct spawn *spawn = arg;
 
-    spawn->spec.link = true;
     return ht_spawn(ht_actor_node(self), &spawn->spec, &spawn->ref);
 }
 
@@ -179,13 +178,20 @@ PyObject *htpy_spawn(PyObject *module, PyObject *args)
     if (!PyArg_ParseTuple(args, "O&O&zIK", htpy_to_bridge, &bridge,
                           htpy_to_spec, &spawn.spec, &spawn.spec.name,
                           &spawn.spec.mailbox_messages_max, &parent) ||
-        (parent != 0 &&
-         !htpy_within(bridge, parent, spawn_linked, &spawn, &err)) ||
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
+    spawn.spec.link = parent != 0;
     if (parent == 0) {
         err = ht_spawn(bridge->node, &spawn.spec, &spawn.ref);
+    }
+    /* Handlers may spawn while the node drains, but the node cannot know that
+     * this thread runs them.  So the bridge's actor spawns for them. */
+    if ((parent != 0 || err == HT_ECLOSED) &&
+        !htpy_within(bridge, parent != 0 ? parent : bridge->outside.pid,
+                     spawn_within, &spawn, &err)) {
+        htpy_leave(bridge);
+        return NULL;
     }
     return htpy_leave_with(bridge, err, spawn.ref);
 }
