@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster.c - creates, stops and frees struct hti_cluster, which holds all that
  * a node knows about other nodes.  This file also runs the cluster layer's
- * timer, and handles requests to connect to a node or to disconnect from it. */
+ * timer, and handles requests to connect to a node. */
 #include "cluster/cluster.h"
 
 #include <assert.h>
@@ -18,8 +18,6 @@
 #define OUTBOX_MAX  (8u * 1024 * 1024)
 #define CALLS_MAX   65536u
 #define MESSAGE_MAX (64u * 1024 * 1024)
-/* Links to one node that are told of a disconnect. */
-#define LEFT_MAX 32
 
 /* ---- lifecycle ---------------------------------------------------------- */
 
@@ -210,7 +208,7 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
     return broken_ms < next_ms ? broken_ms : next_ms;
 }
 
-/* ---- connect and disconnect --------------------------------------------- */
+/* ---- connect ------------------------------------------------------------ */
 
 /* Pins the name: from now on, no ractor node may use it. */
 static void pin(struct hti_cluster *c, const struct hti_target *target)
@@ -303,81 +301,4 @@ hti_cluster_connect(struct hti_cluster *c,
     }
     c->io->tick_at(c->io_arg, ht_now_ms(c->node));
     return HT_OK;
-}
-
-/* Whether text is the node's name or the address that is dialled. */
-static bool dial_is_for(const struct hti_dial *dial, const char *text)
-{
-    return strcmp(hti_dial_peer_name(dial), text) == 0 ||
-           strcmp(dial->target.address, text) == 0;
-}
-
-static bool link_is_for(const struct hti_link *link, const char *text)
-{
-    const struct hti_dial *dial = link->dial;
-
-    if (link->peer != NULL && strcmp(link->name, text) == 0) {
-        return true;
-    }
-    while (dial != NULL && !dial_is_for(dial, text)) {
-        dial = dial->source;
-    }
-    return dial != NULL;
-}
-
-/* Neither we nor what other nodes tell us shall undo it. */
-static void part(struct hti_cluster *c, const struct hti_link *link)
-{
-    struct hti_node_slot *slot = hti_slots_get(&c->slots, link->handle);
-
-    if (slot != NULL) {
-        slot->left_at = ++c->next_order;
-    }
-    if (slot != NULL && slot->peer != NULL) {
-        hti_peer_reindex(c, slot->peer); /* The link may have just ended. */
-    }
-}
-
-ht_err hti_cluster_disconnect(struct hti_cluster *c, const char *name)
-{
-    struct hti_link *link, *left[LEFT_MAX];
-    struct hti_dial *dial, *next_dial;
-    size_t count = 0;
-    bool found = false;
-
-    if (name[0] == '\0') {
-        return HT_ENOENT;
-    }
-    pthread_mutex_lock(&c->lock);
-    TAILQ_FOREACH (link, &c->links, entry) {
-        if (link_is_for(link, name)) {
-            found = true;
-            if (count < LEFT_MAX) {
-                left[count++] = hti_link_ref(link);
-                part(c, link);
-            } else {
-                hti_link_close(link, HT_ECLOSED);
-            }
-        }
-    }
-    for (dial = TAILQ_FIRST(&c->dials); dial != NULL; dial = next_dial) {
-        next_dial = TAILQ_NEXT(dial, entry);
-        if (!dial_is_for(dial, name)) {
-            continue;
-        }
-        found = true;
-        if (dial->source != NULL) {
-            dial->parked = true;
-        } else {
-            hti_dial_free(c, dial, HT_ECANCELLED);
-        }
-    }
-    hti_cluster_unlock(c);
-    while (count > 0) {
-        link = left[--count];
-        hti_link_leave(link, 0, "disconnected");
-        hti_link_close(link, HT_ECLOSED);
-        hti_link_unref(link);
-    }
-    return found ? HT_OK : HT_ENOENT;
 }
