@@ -91,6 +91,7 @@ ht_err hti_cluster_new(ht_node *node,
     hti_index_init(&c->index);
     TAILQ_INIT(&c->dials);
     TAILQ_INIT(&c->done);
+    c->questions = 1;
     c->node = node;
     c->io = io;
     c->io_arg = io_arg;

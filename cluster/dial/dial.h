@@ -126,6 +126,9 @@ void hti_dial_fail_and_unlock(struct hti_cluster *c,
 void hti_dials_want(void *cluster);
 ht_err
 hti_dials_last_error(void *cluster, const char *name, char *buf, size_t len);
+/* Adds one attempt soon, if the target is in a pause.  The caller holds the
+ * cluster's lock. */
+void hti_dial_hasten(struct hti_cluster *c, struct hti_dial *dial);
 /* Adds the attempts that hti_dials_want() has asked for, or returns when it may
  * do so.  The caller holds the cluster's lock. */
 uint64_t hti_dials_add_wanted(struct hti_cluster *c, uint64_t now_ms);
@@ -136,11 +139,21 @@ uint64_t hti_dials_add_wanted(struct hti_cluster *c, uint64_t now_ms);
  * room.  The caller holds the cluster's lock. */
 struct hti_dial *hti_topology_dial(struct hti_cluster *c,
                                    const struct hti_target *target);
-/* These three ask the peer for its nodes, answer that question of the peer, and
- * take in the peer's answer. */
-void hti_topology_ask(struct hti_link *link);
+/* These three make the question for a peer's nodes, answer that question of the
+ * peer, and take in the peer's answer. */
+struct hti_frame *hti_topology_question(const struct hti_cluster *c);
 void hti_topology_answer(struct hti_link *link);
 void hti_topology_learn(struct hti_link *link,
                         const Hardtack__Wire__NodeSessions *m);
+
+/* ---- ask.c -------------------------------------------------------------- */
+
+/* These three may ask a peer for its nodes: when the link is new, at its
+ * heartbeat, and when its peer leaves.  The caller holds link->lock. */
+void hti_ask_new_peer(struct hti_link *link);
+void hti_ask_at_heartbeat(struct hti_link *link);
+void hti_ask_after_leave(struct hti_link *link);
+/* Returns whether no other node can dial this one. */
+bool hti_cluster_is_client(const struct hti_cluster *c);
 
 #endif /* HTI_CLUSTER_DIAL_DIAL_H */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* failing.c - deals with the targets that cannot be reached.  It logs their
  * failures, tells callers the last error, and adds attempts while the program
- * has something to send.
+ * has something to send, or when the cluster has changed.
  *
  * Such an extra attempt leaves the regular ones as they are.  It neither
  * lengthens their pauses, nor counts towards giving a learned address up. */
@@ -17,6 +17,9 @@
 #define ROUND_DIALS 3
 /* The clients of one server must not all dial at the same moment. */
 #define JITTER_MS 1000
+/* The jitter after a change of the cluster is shorter, because the next node
+ * may be stopped soon. */
+#define HASTE_MS 200
 
 /* ---- extra attempts ----------------------------------------------------- */
 
@@ -33,6 +36,18 @@ static void add_attempt(struct hti_dial *dial, uint64_t at_ms)
 {
     dial->due_ms = at_ms;
     dial->is_extra = true;
+}
+
+void hti_dial_hasten(struct hti_cluster *c, struct hti_dial *dial)
+{
+    uint64_t now_ms = ht_now_ms(c->node);
+
+    if (dial->state == HTI_TARGET_WAITING && !dial->mends &&
+        dial->last_err != HT_ESELF && dial->last_err != HT_EDUPLICATE &&
+        dial->due_ms > now_ms + HASTE_MS &&
+        hti_dial_due_ms(dial) != UINT64_MAX) {
+        add_attempt(dial, now_ms + hti_cluster_random(c) % HASTE_MS);
+    }
 }
 
 void hti_dials_want(void *cluster)

@@ -18,13 +18,15 @@
  * (sources.c). */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/text/utf8.h"
 #include "cluster/dial/dial.h"
 
 #define HANDSHAKE_MS 5000
 /* Consecutive failed attempts after which a node that a peer told us of is
- * given up: 45 minutes with the default times. */
+ * given up, unless a peer has listed it meanwhile: 45 minutes with the default
+ * times. */
 #define TRANSITIVE_FAILED_MAX 100
 /* Attempts without a pause to mend a link.  What has cut one connection often
  * cuts the next handshake too, and a dying process may still accept one. */
@@ -387,10 +389,14 @@ static void attempt_failed(struct hti_cluster *c,
             (struct hti_peer_history){.what = HTI_HISTORY_FAILED, .err = err});
     }
     waiters_done(c, dial, err, text);
-    dial->failed += !dial->mends && !dial->is_extra;
+    if (!dial->mends && !dial->is_extra) {
+        dial->failed++;
+        dial->failed_unlisted++;
+    }
     dial->is_extra = false;
     if ((dial->once && !dial->mends) || dial->on_trial ||
-        (dial->transitive && dial->failed >= TRANSITIVE_FAILED_MAX)) {
+        (dial->transitive &&
+         MIN(dial->failed, dial->failed_unlisted) >= TRANSITIVE_FAILED_MAX)) {
         hti_dial_free(c, dial, err);
     }
     if (source != NULL && !hti_source_has_hope(c, source)) {
@@ -534,6 +540,7 @@ void hti_dials_lost(struct hti_cluster *c,
             continue;
         }
         dial->mends = false;
+        dial->listed_at = 0;
         /* A target that is dialled once waits only while its link is broken. */
         if (dial->state != HTI_TARGET_MET &&
             (dial->state != HTI_TARGET_WAITING || !dial->once)) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* topology.c - discovers further nodes of the cluster by asking the nodes that
- * this node is connected to.  Each of them is asked once, after it is
- * authenticated, and answers with the nodes that it is connected to. */
+ * this node is connected to.  Each answers with the nodes that it is connected
+ * to.  ask.c decides when they are asked. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,20 +37,16 @@ static void put_name(Hardtack__Wire__NameMessage *m,
     m->has_connection_string = m->connection_string.len > 0;
 }
 
-void hti_topology_ask(struct hti_link *link)
+struct hti_frame *hti_topology_question(const struct hti_cluster *c)
 {
     Hardtack__Wire__ControlMessage m = HARDTACK__WIRE__CONTROL_MESSAGE__INIT;
     Hardtack__Wire__NameMessage name;
     Hardtack__Wire__NodeFlags flags;
-    struct hti_cluster *c = link->cluster;
 
-    if (!c->config.transitive) {
-        return;
-    }
     put_name(&name, &flags, c->name, c->connection_string);
     m.msg_case = CASE(ENUMERATE_NODE_SESSIONS);
     m.enumerate_node_sessions = &name;
-    hti_link_push(link, hti_frame_control(&m));
+    return hti_frame_control(&m);
 }
 
 /* ---- answering ---------------------------------------------------------- */
@@ -221,9 +217,22 @@ static void known_free(struct known *known)
     }
 }
 
+/* A configured address where nobody answers must not keep us from its last
+ * node, which may have moved.  But a learned target must not replace one that
+ * asks for another protection. */
+static bool may_have_moved(const struct hti_cluster *c,
+                           const struct hti_dial *dial)
+{
+    return dial->found_nobody && !dial->parked && !dial->mends &&
+           dial->target.encryption == c->config.encryption &&
+           dial->target.any_peer == c->config.any_peer;
+}
+
 /* A learned node that is not connected may have been started again at another
  * address, and another node may have its address now. */
-static bool know_dial(struct known **known, const struct hti_dial *dial)
+static bool know_dial(const struct hti_cluster *c,
+                      struct known **known,
+                      const struct hti_dial *dial)
 {
     const char *name = hti_dial_peer_name(dial);
     char buf[BOTH_BUF];
@@ -232,7 +241,8 @@ static bool know_dial(struct known **known, const struct hti_dial *dial)
         return dial->unlisted ||
                know(known, 'b', both(name, dial->target.address, buf));
     }
-    return know(known, 'n', name) && know(known, 'a', dial->target.address);
+    return (may_have_moved(c, dial) || know(known, 'n', name)) &&
+           know(known, 'a', dial->target.address);
 }
 
 /* Leaves out the addresses that ractor nodes and roles claim, since they prove
@@ -250,7 +260,7 @@ static bool know_all(struct hti_cluster *c, struct known **known)
         }
     }
     TAILQ_FOREACH (dial, &c->dials, entry) {
-        good = good && (dial->target.erlang || know_dial(known, dial));
+        good = good && (dial->target.erlang || know_dial(c, known, dial));
     }
     return good;
 }
@@ -333,34 +343,77 @@ static bool learn(struct hti_cluster *c,
     return true;
 }
 
-void hti_topology_learn(struct hti_link *link,
-                        const Hardtack__Wire__NodeSessions *m)
+/* Returns whether the target has become due.  Peers may differ, so a
+ * node is newly listed only if all have left it out in turn. */
+static bool note_listed(struct hti_cluster *c, struct hti_dial *dial)
 {
-    struct hti_cluster *c = link->cluster;
-    char name[HTI_NAME_BUF];
-    char connection_string[HTI_NAME_BUF];
-    struct known *known = NULL;
-    bool more;
+    bool is_new =
+        dial->listed_at == 0 ||
+        c->questions - dial->listed_at > c->index.counts[HTI_LINKS_INFORMANT];
 
-    /* know_all() walks all links, and the answer of each device is empty. */
-    if (!c->config.transitive || link->has_role || m->n_sessions == 0) {
-        return;
+    dial->listed_at = c->questions;
+    dial->failed_unlisted = 0;
+    if (is_new) {
+        hti_dial_hasten(c, dial);
     }
-    pthread_mutex_lock(&c->lock);
-    more = know_all(c, &known);
+    return is_new;
+}
+
+static bool is_listed(struct known *listed, const struct hti_dial *dial)
+{
+    bool has_name = knows(listed, 'n', hti_dial_peer_name(dial));
+    bool has_address = knows(listed, 'a', dial->target.address);
+
+    return dial->transitive ? has_name && has_address : has_name || has_address;
+}
+
+/* Returns whether a dial has become due. */
+static bool take_list(struct hti_cluster *c,
+                      const Hardtack__Wire__NodeSessions *m)
+{
+    char name[HTI_NAME_BUF], address[HTI_NAME_BUF];
+    struct known *known = NULL, *listed = NULL;
+    bool more = know_all(c, &known), is_due = false;
+    struct hti_dial *dial;
+
     for (size_t i = 0; more && i < m->n_sessions && i < LEARN_MAX; i++) {
         const Hardtack__Wire__NameMessage *s = m->sessions[i];
 
         /* A peer may make us dial other machines, but use no local sockets and
          * files.  Older releases also list nodes that listen on no port. */
         if (text_of(&s->name, name) &&
-            text_of(&s->connection_string, connection_string) &&
-            strchr(connection_string, '/') == NULL &&
-            !hti_address_is_closed(connection_string)) {
-            more = learn(c, &known, name, connection_string);
+            text_of(&s->connection_string, address) &&
+            strchr(address, '/') == NULL && !hti_address_is_closed(address)) {
+            more = know(&listed, 'n', name) && know(&listed, 'a', address) &&
+                   learn(c, &known, name, address);
         }
     }
-    hti_cluster_unlock(c);
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        is_due |= is_listed(listed, dial) && note_listed(c, dial);
+    }
     known_free(known);
-    c->io->tick_at(c->io_arg, link->now_ms);
+    known_free(listed);
+    return is_due;
+}
+
+void hti_topology_learn(struct hti_link *link,
+                        const Hardtack__Wire__NodeSessions *m)
+{
+    struct hti_cluster *c = link->cluster;
+    bool is_due;
+
+    if (!c->config.transitive || link->has_role) {
+        return;
+    }
+    pthread_mutex_lock(&c->lock);
+    if (!link->has_listed) {
+        link->has_listed = true;
+        hti_link_reindex(link);
+    }
+    /* know_all() walks all links, and the answer of a client is often empty. */
+    is_due = m->n_sessions != 0 && take_list(c, m);
+    hti_cluster_unlock(c);
+    if (is_due) {
+        c->io->tick_at(c->io_arg, link->now_ms);
+    }
 }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/dial/dial.h"
 #include "cluster/link/link.h"
 #include "cluster/route/route.h"
 
@@ -559,6 +560,7 @@ ht_err hti_link_conn_tick(struct hti_link_conn *conn,
     if (err == HT_OK) {
         conn->due_ms = *ret_deadline_ms;
         warn_of_groups(link);
+        hti_ask_at_heartbeat(link);
     }
     return hti_link_done(link, err);
 }

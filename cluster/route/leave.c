@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/text/utf8.h"
+#include "cluster/dial/dial.h"
 #include "cluster/route/route.h"
 
 static struct hti_frame *leave_frame(uint32_t within_ms, const char *why)
@@ -83,12 +84,14 @@ void hti_leave_inbound(struct hti_link *link, const Hardtack__Wire__Leave *m)
     }
     pthread_mutex_lock(&c->lock);
     link->leaving = true;
+    hti_link_reindex(link);
     slot = hti_slots_get(&c->slots, link->handle);
     if (slot != NULL) {
         slot->left_at = ++c->next_order;
     }
     hti_cluster_unlock(c);
     hti_rt_node_leaves(c->node, link->handle);
+    hti_ask_after_leave(link);
     hti_log(hti_rt_log(c->node), HT_LOG_INFO, "HT-NODE-LEAVES",
             "name=\"%s\" within_ms=%u why=\"%s\"", link->name, m->within_ms,
             link->leaves_why);

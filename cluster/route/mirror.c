@@ -369,7 +369,7 @@ void hti_mirror_sync(struct hti_link *link)
 {
     struct hti_cluster *c = link->cluster;
 
-    hti_topology_ask(link);
+    hti_ask_new_peer(link);
     if (is_mute(c) || link->skips_directory) {
         hti_link_push(link, hti_frame_ready());
         return;

@@ -58,6 +58,9 @@ void hti_link_reindex(struct hti_link *link)
         link->is_ready && !link->is_broken && hti_link_can_witness(link));
     put(link, HTI_LINKS_DIALABLE, attached && is_dialable(link));
     put(link, HTI_LINKS_OUTDATED, attached && link->is_outdated);
+    put(link, HTI_LINKS_INFORMANT,
+        attached && link->has_listed && !link->is_broken && !link->leaving &&
+            !link->hidden);
     make_due(&index->graces, &link->index.grace, link->is_broken);
     make_due(&index->port_checks, &link->index.port_check,
              attached && link->port != HTI_PORT_UNKNOWN);

@@ -23,6 +23,8 @@ enum hti_link_set {
     HTI_LINKS_WITNESS,   /* Their peer can be asked about other peers. */
     HTI_LINKS_DIALABLE,  /* Other nodes may be told to dial their peer. */
     HTI_LINKS_OUTDATED,  /* They move to a new connection; see link/renew.c. */
+    HTI_LINKS_INFORMANT, /* Their peer is asked for its nodes; see dial/ask.c.
+                          */
     HTI_LINK_SETS
 };
 

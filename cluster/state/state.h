@@ -110,6 +110,11 @@ struct hti_dial {
     bool has_warned;
     uint64_t warn_ms; /* when a failure is worth a warning; 0: it works */
 
+    /* The value of cluster->questions when a peer last listed the target's
+     * node.  It is 0 if none has done so since the link was lost. */
+    uint64_t listed_at;
+    unsigned failed_unlisted; /* attempts that have failed since then */
+
     /* See dial/sources.c. */
     struct hti_dial *source; /* whose list has the address; NULL: none */
     bool parked;      /* not dialled any more while its source lists it */
@@ -351,7 +356,8 @@ struct hti_link {
     bool was_attached;   /* it is or was in the tables */
     bool has_old_rights; /* Its rules have changed since it got its rights. */
     bool is_ready;
-    bool leaving; /* the peer has sent Leave */
+    bool has_listed; /* The peer has answered a question for its nodes. */
+    bool leaving;    /* the peer has sent Leave */
     char leaves_why[64];
     struct {
         uint64_t asked, answered; /* the latest rounds: see route/flush.c */
@@ -468,6 +474,12 @@ struct hti_cluster {
     /* A send has asked for extra dials, which may begin at next_round_ms. */
     _Atomic bool wants_links;
     uint64_t next_round_ms;
+    /* See dial/ask.c.  The questions on new links together count as the first.
+     */
+    uint64_t questions;
+    _Atomic uint64_t next_question_ms; /* 0: no peer was asked yet */
+    uint64_t
+        next_leave_ms; /* Until then, a leave causes no question at once. */
     struct hti_log_limit log_refused, log_unreachable, log_dropped, log_denied;
     struct hti_log_limit log_lost, log_left_out, log_attempts, log_down;
 };

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ask.c - decides when a transitive node asks its peers for their nodes.
+ *
+ * Each new peer is asked at once.  Those that have answered and stay are the
+ * *informants*.  They are asked in turn, each together with a heartbeat, so
+ * that an idle node wakes no more often. */
+#include <sys/param.h>
+
+#include "cluster/dial/dial.h"
+
+/* A newcomer dials the members, but a client learns of it only by asking. */
+#define CLIENT_INTERVAL_MS 2000
+#define MEMBER_INTERVAL_MS 30000
+/* A heartbeat that was a little late must not make the next question miss its
+ * own heartbeat. */
+#define SLACK_MS          200
+#define LEAVE_INTERVAL_MS 1000
+
+bool hti_cluster_is_client(const struct hti_cluster *c)
+{
+    return c->config.hidden || hti_address_is_closed(c->connection_string);
+}
+
+static uint64_t interval_ms(const struct hti_cluster *c)
+{
+    return (hti_cluster_is_client(c) ? CLIENT_INTERVAL_MS
+                                     : MEMBER_INTERVAL_MS) -
+           SLACK_MS;
+}
+
+static struct hti_link *next_informant(struct hti_cluster *c)
+{
+    const struct hti_index_entry *first =
+        TAILQ_FIRST(&c->index.sets[HTI_LINKS_INFORMANT]);
+
+    return first != NULL ? first->link : NULL;
+}
+
+/* Notes a question, and moves on to the next informant.  Returns the handle of
+ * the one whose turn it was, or 0 if there is none. */
+static uint64_t take_turn(struct hti_cluster *c)
+{
+    struct hti_link *link = next_informant(c);
+
+    if (link == NULL) {
+        return 0;
+    }
+    c->questions++;
+    c->next_question_ms = ht_now_ms(c->node) + interval_ms(c);
+    hti_link_requeue(link, HTI_LINKS_INFORMANT);
+    return link->handle;
+}
+
+/* A question that cannot be queued is no reason to end the link. */
+static void ask(struct hti_cluster *c, uint64_t handle)
+{
+    (void)hti_route_push(c, handle, hti_topology_question(c), HTI_ROOM_URGENT);
+}
+
+void hti_ask_new_peer(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+    uint64_t never = 0;
+
+    if (c->config.transitive) {
+        atomic_compare_exchange_strong(&c->next_question_ms, &never,
+                                       link->now_ms + interval_ms(c));
+        hti_link_push(link, hti_topology_question(c));
+    }
+}
+
+/* The next informant may have a much slower heartbeat, so another one stands in
+ * for it after a further interval. */
+static bool has_turn(struct hti_cluster *c, const struct hti_link *link)
+{
+    uint64_t due_ms =
+        c->next_question_ms + (link == next_informant(c) ? 0 : interval_ms(c));
+
+    return link->index.sets[HTI_LINKS_INFORMANT].link != NULL &&
+           link->now_ms >= due_ms && !c->leaving;
+}
+
+void hti_ask_at_heartbeat(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+    bool asks;
+
+    if (!c->config.transitive || link->now_ms < c->next_question_ms) {
+        return;
+    }
+    pthread_mutex_lock(&c->lock);
+    asks = has_turn(c, link) && take_turn(c) != 0;
+    hti_cluster_unlock(c);
+    if (asks) {
+        ask(c, link->handle);
+    }
+}
+
+/* A node often leaves because its successor is ready.  So all lists are read
+ * again, and each absent node gets one more dial. */
+void hti_ask_after_leave(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+    struct hti_dial *dial;
+    uint64_t informant;
+
+    if (link->standing == HTI_STANDING_CLIENT ||
+        link->standing == HTI_STANDING_DEVICE) {
+        return;
+    }
+    pthread_mutex_lock(&c->lock);
+    if (link->now_ms < c->next_leave_ms) {
+        c->next_question_ms = MIN(c->next_question_ms, c->next_leave_ms);
+        hti_cluster_unlock(c);
+        return;
+    }
+    c->next_leave_ms = link->now_ms + LEAVE_INTERVAL_MS;
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        hti_dial_hasten(c, dial);
+    }
+    informant = take_turn(c);
+    hti_cluster_unlock(c);
+    if (c->config.transitive) {
+        ask(c, informant != 0 ? informant : link->handle);
+    }
+    c->io->tick_at(c->io_arg, link->now_ms);
+}
