@@ -248,6 +248,11 @@ static ht_err connect_locked(struct hti_cluster *c,
         return err;
     }
     dial = hti_dial_find(c, target);
+    /* The lists of peers no longer decide about this target. */
+    if (dial != NULL && dial->transitive && !once) {
+        dial->transitive = false;
+        c->transitive_count--;
+    }
     if (dial == NULL) {
         err = hti_dial_new(c, target, &dial);
         if (err != HT_OK) {
@@ -257,6 +262,7 @@ static ht_err connect_locked(struct hti_cluster *c,
         dial->on_trial = waiter != NULL;
         pin(c, target);
     }
+    dial->parked = false;
     dial->once = dial->once && once;
     dial->due_ms = ht_now_ms(c->node);
     dial->asked_at = ++c->next_order;

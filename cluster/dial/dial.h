@@ -97,6 +97,8 @@ bool hti_target_is_alike(const struct hti_target *a,
 /* ---- sources.c: the caller holds the cluster's lock --------------------- */
 
 #define HTI_LIST_AGAIN_MS 1000 /* while an address is not connected */
+/* Returns the outermost source of the target, or else the target itself. */
+const struct hti_dial *hti_dial_root(const struct hti_dial *dial);
 /* Returns when a waiting target is to be dialled, or UINT64_MAX for never. */
 uint64_t hti_dial_due_ms(const struct hti_dial *dial);
 /* Notes that an address of a source is being dialled.  If its node is not known
@@ -139,6 +141,11 @@ uint64_t hti_dials_add_wanted(struct hti_cluster *c, uint64_t now_ms);
  * room.  The caller holds the cluster's lock. */
 struct hti_dial *hti_topology_dial(struct hti_cluster *c,
                                    const struct hti_target *target);
+/* Keeps the lists of peers from making us dial that node, until it has been off
+ * them.  The caller holds the cluster's lock. */
+void hti_topology_avoid(struct hti_cluster *c,
+                        const char *name,
+                        const char *address);
 /* These three make the question for a peer's nodes, answer that question of the
  * peer, and take in the peer's answer. */
 struct hti_frame *hti_topology_question(const struct hti_cluster *c);

@@ -152,12 +152,9 @@ void hti_dial_fail_and_unlock(struct hti_cluster *c,
 {
     char address[HTI_NAME_BUF], source[HTI_NAME_BUF];
     uint64_t now_ms = ht_now_ms(c->node), id = dial->dial_id;
-    const struct hti_dial *root = dial;
+    const struct hti_dial *root = hti_dial_root(dial);
     ht_log_level level;
 
-    while (root->source != NULL) {
-        root = root->source;
-    }
     snprintf(address, sizeof address, "%s", dial->target.address);
     snprintf(source, sizeof source, "%s", root->target.address);
     if (dial->warn_ms == 0) {

@@ -31,6 +31,14 @@ static bool is_unknown(const struct hti_dial *dial)
            dial->peer_name[0] == '\0';
 }
 
+const struct hti_dial *hti_dial_root(const struct hti_dial *dial)
+{
+    while (dial->source != NULL) {
+        dial = dial->source;
+    }
+    return dial;
+}
+
 uint64_t hti_dial_due_ms(const struct hti_dial *dial)
 {
     if (dial->parked || hti_dial_is_over(dial)) {
@@ -133,7 +141,6 @@ take(struct hti_cluster *c, struct hti_dial *source, struct hti_dial *dial)
 
     dial->source = source;
     dial->unlisted = false;
-    dial->asked_at = ++c->next_order;
     source->listed++;
     source->changed_ms = ht_now_ms(c->node);
     if (link != NULL) {

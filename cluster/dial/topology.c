@@ -277,7 +277,7 @@ static bool make_room(struct hti_cluster *c)
     }
     TAILQ_FOREACH (dial, &c->dials, entry) {
         if (dial->transitive && dial->state == HTI_TARGET_WAITING &&
-            dial->failed > 0 && dial->peer_name[0] == '\0' &&
+            (dial->failed > 0 || dial->parked) && dial->peer_name[0] == '\0' &&
             TAILQ_EMPTY(&dial->waiters)) {
             hti_dial_free(c, dial, HT_ECANCELLED);
             return true;
@@ -300,6 +300,31 @@ struct hti_dial *hti_topology_dial(struct hti_cluster *c,
     return dial;
 }
 
+static struct hti_target learned_target(const struct hti_cluster *c,
+                                        const char *name,
+                                        const char *address)
+{
+    return (struct hti_target){
+        .address = address,
+        .name = name,
+        .encryption = c->config.encryption,
+        .any_peer = c->config.any_peer,
+    };
+}
+
+void hti_topology_avoid(struct hti_cluster *c,
+                        const char *name,
+                        const char *address)
+{
+    struct hti_target target = learned_target(c, name, address);
+    struct hti_dial *dial;
+
+    if (c->config.transitive && c->transitive_count < TRANSITIVE_MAX &&
+        (dial = hti_topology_dial(c, &target)) != NULL) {
+        dial->parked = true;
+    }
+}
+
 /* Adds a node that a peer told us of.  A node that is connected by a link that
  * it made itself is added too: that link may be half-dead, and the node may
  * have forgotten us.  So is a node that has left: only a handshake shows
@@ -309,12 +334,7 @@ static bool learn(struct hti_cluster *c,
                   const char *name,
                   const char *connection_string)
 {
-    struct hti_target target = {
-        .address = connection_string,
-        .name = name,
-        .encryption = c->config.encryption,
-        .any_peer = c->config.any_peer,
-    };
+    struct hti_target target = learned_target(c, name, connection_string);
     const struct hti_peer *peer = hti_peer_find(c, name);
     /* Two of ours may have met as Erlang nodes first; that link is replaced. */
     bool connected = peer != NULL && !TAILQ_EMPTY(&peer->links) &&
@@ -347,13 +367,15 @@ static bool learn(struct hti_cluster *c,
  * node is newly listed only if all have left it out in turn. */
 static bool note_listed(struct hti_cluster *c, struct hti_dial *dial)
 {
-    bool is_new =
-        dial->listed_at == 0 ||
-        c->questions - dial->listed_at > c->index.counts[HTI_LINKS_INFORMANT];
+    bool was_listed = dial->listed_at != 0;
+    bool is_new = !was_listed || c->questions - dial->listed_at >
+                                     c->index.counts[HTI_LINKS_INFORMANT];
 
     dial->listed_at = c->questions;
     dial->failed_unlisted = 0;
     if (is_new) {
+        /* A disconnected node that was off the lists has been restarted. */
+        dial->parked = dial->parked && !(dial->transitive && was_listed);
         hti_dial_hasten(c, dial);
     }
     return is_new;

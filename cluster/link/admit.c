@@ -273,8 +273,7 @@ static bool has_left(struct hti_cluster *c,
     struct hti_dial *dial = link->dial;
 
     if (dial == NULL || !hello->hardtack || slot == NULL ||
-        dial->asked_at >= slot->left_at ||
-        (dial->source != NULL && dial->source->asked_at >= slot->left_at)) {
+        hti_dial_root(dial)->asked_at >= slot->left_at) {
         return false;
     }
     hti_backoff_slow(&dial->backoff, link->now_ms);

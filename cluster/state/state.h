@@ -95,7 +95,7 @@ struct hti_dial {
      * that node to finish.  It is 0 if the dial does not wait. */
     uint64_t yields_ms;
     /* When a caller asked for this target, as a value of cluster->next_order.
-     * It is 0 if the target was learned from a peer. */
+     * It is 0 if the target was learned from a peer or a list. */
     uint64_t asked_at;
     struct hti_backoff backoff;
     struct hti_link *link;        /* in HTI_TARGET_LINKED */
@@ -117,11 +117,11 @@ struct hti_dial {
 
     /* See dial/sources.c. */
     struct hti_dial *source; /* whose list has the address; NULL: none */
-    bool parked;      /* not dialled any more while its source lists it */
-    bool unlisted;    /* forgotten as soon as it is not connected */
-    bool mends;       /* its link is broken, so it is not forgotten yet */
-    bool is_source;   /* the address resolves to a list */
-    bool is_late;     /* the list did not come within this attempt */
+    bool parked;    /* not dialled any more while a source or a peer lists it */
+    bool unlisted;  /* forgotten as soon as it is not connected */
+    bool mends;     /* its link is broken, so it is not forgotten yet */
+    bool is_source; /* the address resolves to a list */
+    bool is_late;   /* the list did not come within this attempt */
     unsigned listed;  /* the length of the list */
     uint64_t next_ms; /* when its next address may be dialled */
     uint64_t changed_ms;
@@ -147,6 +147,9 @@ struct hti_peer {
     /* Its last link was that of a visitor (hti_cluster_is_visitor()), which has
      * ended the link itself. */
     bool has_gone;
+    /* Its links that are older than this value of cluster->next_order are to
+     * end; see link/disconnect.c. */
+    uint64_t parted_at;
     bool has_left;     /* It has announced the end of its last link. */
     uint64_t lost_ms;  /* when its last link ended; 0: never */
     uint64_t replaced; /* the incarnation before the present one; 0: none */
