@@ -288,6 +288,9 @@ bool hti_cluster_has_namesake(struct hti_cluster *cluster);
 /* Returns whether the first dial of a peer has neither succeeded nor failed
  * yet. It also works in a subprocess. */
 bool hti_cluster_has_untried(ht_node *node);
+/* Returns whether this node is a transitive client that waits for a peer's
+ * first list, or for a node of that list. */
+bool hti_cluster_is_exploring(struct hti_cluster *cluster);
 /* Counts the nodes.  It also logs when this node has entered or left the
  * minority since the last call. */
 void hti_cluster_company(struct hti_cluster *cluster, struct hti_company *ret);

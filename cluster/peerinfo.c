@@ -303,6 +303,12 @@ ht_err hti_cluster_show_metrics(ht_node *node)
                         : err;
 }
 
+/* ---- peers that have not been tried ------------------------------------- */
+
+/* A node waits so long for a peer's first list, and a client so long for each
+ * node of a list. */
+#define PATIENCE_MS 1000
+
 static void find_untried(const ht_peer_info *peer, void *arg)
 {
     bool *untried = arg;
@@ -311,10 +317,63 @@ static void find_untried(const ht_peer_info *peer, void *arg)
                 peer->last_error[0] == '\0';
 }
 
+static bool is_learned(const struct hti_dial *dial)
+{
+    return dial != NULL && dial->transitive;
+}
+
+static bool owes_list(const struct hti_link *link, uint64_t now_ms)
+{
+    return link->cluster->config.transitive && link->initiated &&
+           link->is_ready && link->hardtack && !link->has_listed &&
+           !is_learned(link->dial) && now_ms < link->since_ms + PATIENCE_MS;
+}
+
+static bool is_awaited(const struct hti_cluster *c,
+                       const struct hti_dial *dial,
+                       bool only_learned)
+{
+    return is_learned(dial)
+               ? !hti_cluster_is_client(c) ||
+                     ht_now_ms(c->node) < dial->made_ms + PATIENCE_MS
+               : !only_learned;
+}
+
+static bool has_untried(struct hti_cluster *c, bool only_learned)
+{
+    uint64_t now_ms = ht_now_ms(c->node);
+    const struct hti_link *link;
+    const struct hti_dial *dial;
+    bool found = false;
+
+    pthread_mutex_lock(&c->lock);
+    TAILQ_FOREACH (link, &c->links, entry) {
+        found |= owes_list(link, now_ms) ||
+                 (link->initiated && (!link->is_ready || link->is_broken) &&
+                  is_awaited(c, link->dial, only_learned));
+    }
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        found |= is_shown(dial) && dial->last_err == HT_OK &&
+                 is_awaited(c, dial, only_learned);
+    }
+    hti_cluster_unlock(c);
+    return found;
+}
+
 bool hti_cluster_has_untried(ht_node *node)
 {
     bool untried = false;
 
+    if (cluster_of(node) != NULL) {
+        return has_untried(cluster_of(node), false);
+    }
+    /* A subprocess knows only what its parent reports. */
     ht_peer_each(node, find_untried, &untried);
     return untried;
+}
+
+bool hti_cluster_is_exploring(struct hti_cluster *c)
+{
+    return c->config.transitive && hti_cluster_is_client(c) &&
+           has_untried(c, true);
 }

@@ -77,7 +77,7 @@ ht_err hti_dial_new(struct hti_cluster *c,
         free(dial);
         return HT_EINVAL;
     }
-    dial->since_ms = dial->due_ms = ht_now_ms(c->node);
+    dial->made_ms = dial->since_ms = dial->due_ms = ht_now_ms(c->node);
     hti_backoff_init(&dial->backoff, c->config.redial_min_ms,
                      c->config.redial_max_ms);
     TAILQ_INIT(&dial->waiters);

@@ -90,7 +90,7 @@ struct hti_dial {
     unsigned hurried;  /* attempts that may still follow without a pause */
     uint64_t dial_id;
     uint64_t connection_id; /* of its last link */
-    uint64_t due_ms, since_ms;
+    uint64_t made_ms, due_ms, since_ms;
     /* A dial to an Erlang node waits until this time for another handshake with
      * that node to finish.  It is 0 if the dial does not wait. */
     uint64_t yields_ms;

@@ -42,6 +42,30 @@ static bool is_done(void *arg)
     return atomic_load(&w->done);
 }
 
+static bool has_explored(void *cluster)
+{
+    return !hti_cluster_is_exploring(cluster);
+}
+
+/* A client's first call may be for any node, so it also waits for the nodes
+ * that the peer lists.  Those fail nothing. */
+static ht_err
+await_result(struct hti_server *server, struct waiting *w, uint32_t timeout_ms)
+{
+    uint64_t end_ms = ht_now_ms(server->node) + timeout_ms, now_ms;
+    ht_err err = hti_server_wait(server, is_done, w, timeout_ms);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    now_ms = ht_now_ms(server->node);
+    if (w->err == HT_OK && now_ms < end_ms && !has_explored(server->cluster)) {
+        (void)hti_server_wait(server, has_explored, server->cluster,
+                              (uint32_t)(end_ms - now_ms));
+    }
+    return hti_start_fail(w->err, "%s", w->why);
+}
+
 /* ---- what is asked for -------------------------------------------------- */
 
 /* Over a Unix socket, a client such as the hardtack program is authenticated by
@@ -159,11 +183,8 @@ ht_connect_wait(ht_node *node, const char *address, const ht_connect_opts *opts)
         free(w);
         return err;
     }
-    err = hti_server_wait(server, is_done, w,
-                          opts->timeout_ms != 0 ? opts->timeout_ms : 5000);
-    if (err == HT_OK) {
-        err = hti_start_fail(w->err, "%s", w->why);
-    }
+    err = await_result(server, w,
+                       opts->timeout_ms != 0 ? opts->timeout_ms : 5000);
     waiting_unref(w);
     return err;
 }
