@@ -211,22 +211,6 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
 
 /* ---- connect ------------------------------------------------------------ */
 
-/* Pins the name: from now on, no ractor node may use it. */
-static void pin(struct hti_cluster *c, const struct hti_target *target)
-{
-    struct hti_peer *peer;
-
-    if (target->name == NULL || target->any_peer || target->erlang) {
-        return;
-    }
-    peer = hti_peer_get(c, target->name, true);
-    if (peer != NULL) {
-        peer->configured = true;
-        peer->hardtack = true;
-        hti_peer_reindex(c, peer);
-    }
-}
-
 static ht_err connect_locked(struct hti_cluster *c,
                              struct hti_target *target,
                              bool once,
@@ -260,8 +244,8 @@ static ht_err connect_locked(struct hti_cluster *c,
         }
         dial->once = once;
         dial->on_trial = waiter != NULL;
-        pin(c, target);
     }
+    hti_dial_pin(c, dial, target->is_configured);
     dial->parked = false;
     dial->once = dial->once && once;
     dial->due_ms = ht_now_ms(c->node);

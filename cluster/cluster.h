@@ -55,6 +55,9 @@ struct hti_target {
     /* The host name that was resolved to this address, or NULL. */
     const char *host;
     bool admin; /* unix: authenticate by peer credentials */
+    /* The configuration names it, so its name stays protected after a
+     * disconnect. */
+    bool is_configured;
     /* The cluster sets these two for an address with HTI_ERLANG_PREFIX, and for
      * the addresses that it resolves to.  asks_port means that the address has
      * no port, so the port mapper must be asked. */

@@ -384,6 +384,7 @@ static ht_err dial_seeds(struct hti_server *server)
             .any_peer = peer->protocol == HT_PROTOCOL_ANY,
             .server_name = peer->server_name,
             .times = {peer->heartbeat_ms, peer->silence_ms},
+            .is_configured = true,
         };
         ht_err err =
             hti_cluster_connect(server->cluster, &target, false, NULL, NULL);

@@ -17,6 +17,11 @@
 ht_err hti_dial_new(struct hti_cluster *c,
                     const struct hti_target *target,
                     struct hti_dial **ret_dial);
+/* Keeps the target's name from ractor nodes and roles while the target exists,
+ * or for as long as the configuration has that name. */
+void hti_dial_pin(struct hti_cluster *c,
+                  struct hti_dial *dial,
+                  bool is_configured);
 /* Removes a target.  Its waiters get err. */
 void hti_dial_free(struct hti_cluster *c, struct hti_dial *dial, ht_err err);
 struct hti_dial *hti_dial_find(struct hti_cluster *c,

@@ -87,6 +87,34 @@ ht_err hti_dial_new(struct hti_cluster *c,
     return HT_OK;
 }
 
+void hti_dial_pin(struct hti_cluster *c,
+                  struct hti_dial *dial,
+                  bool is_configured)
+{
+    const struct hti_target *target = &dial->target;
+    struct hti_peer *peer;
+
+    if (target->name == NULL || target->any_peer || target->erlang) {
+        return;
+    }
+    peer = hti_peer_get(c, target->name, true);
+    if (peer != NULL) {
+        peer->pins += !dial->pins;
+        dial->pins = true;
+        peer->configured = peer->configured || is_configured;
+        peer->hardtack = true;
+        hti_peer_reindex(c, peer);
+    }
+}
+
+static void unpin(struct hti_cluster *c, const struct hti_dial *dial)
+{
+    struct hti_peer *peer = hti_peer_find(c, dial->target.name);
+
+    peer->pins--;
+    hti_peer_release(c, peer);
+}
+
 /* ---- who waits ---------------------------------------------------------- */
 
 static void waiter_done(struct hti_cluster *c,
@@ -133,6 +161,9 @@ void hti_dial_free(struct hti_cluster *c, struct hti_dial *dial, ht_err err)
     }
     if (dial->is_source) {
         hti_source_end(c, dial);
+    }
+    if (dial->pins) {
+        unpin(c, dial);
     }
     TAILQ_REMOVE(&c->dials, dial, entry);
     c->dials_count--;

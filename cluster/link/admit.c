@@ -583,7 +583,7 @@ static bool is_name_of_another(const struct hti_cluster *c,
     const struct hti_link *link = TAILQ_FIRST(&peer->links);
     const struct hti_hello *old;
 
-    if (peer->member || peer->configured) {
+    if (peer->member || hti_peer_is_expected(peer)) {
         return true;
     }
     if (link == NULL || has_same_role(link, hello)) {

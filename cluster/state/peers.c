@@ -83,7 +83,7 @@ static struct hti_peer *evictable(struct hti_cluster *c, bool for_hardtack)
     struct hti_peer *peer;
 
     TAILQ_FOREACH (peer, &c->peer_index.unlinked, unlinked_entry) {
-        if (!peer->configured && (for_hardtack || !peer->hardtack)) {
+        if (!hti_peer_is_expected(peer) && (for_hardtack || !peer->hardtack)) {
             break;
         }
     }
@@ -147,6 +147,14 @@ hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack)
 void hti_peer_forget(struct hti_cluster *c, struct hti_peer *peer)
 {
     if (TAILQ_EMPTY(&peer->links) && !peer->hardtack && peer->slot == NULL) {
+        peer_remove(c, peer);
+    }
+}
+
+void hti_peer_release(struct hti_cluster *c, struct hti_peer *peer)
+{
+    if (!hti_peer_is_expected(peer) && TAILQ_EMPTY(&peer->links) &&
+        peer->slot == NULL && peer->lost_ms == 0) {
         peer_remove(c, peer);
     }
 }

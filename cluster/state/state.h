@@ -83,6 +83,7 @@ struct hti_dial {
     /* created by a waiting connect, and removed if that fails */
     bool on_trial;
     bool transitive;   /* learned from another peer */
+    bool pins;         /* It counts in hti_peer.pins. */
     bool said_self;    /* it leads to this node itself, which has been logged */
     bool has_namesake; /* another node with our name has answered there last */
     bool was_reached;  /* peer_name has answered there */
@@ -138,7 +139,8 @@ struct hti_peer {
     /* The attached links.  There is normally one, but there are more for a
      * moment during an election, or if the election ends in a tie. */
     struct hti_link_list links;
-    bool configured; /* a target names it as a Hardtack node */
+    bool configured; /* The configuration names it as a Hardtack node. */
+    unsigned pins;   /* So many targets name it as one. */
     /* The name is pinned to Hardtack nodes, because it was configured for a
      * Hardtack node or used by one.  No ractor node may take it. */
     bool hardtack;
@@ -612,6 +614,13 @@ bool hti_peers_make_room(struct hti_cluster *c, unsigned max, bool hardtack);
 /* Updates c->peer_index.  Call it after a change of the peer's links, slot or
  * pin. */
 void hti_peer_reindex(struct hti_cluster *c, struct hti_peer *peer);
+/* Returns whether the entry and its name are kept even without a link. */
+static inline bool hti_peer_is_expected(const struct hti_peer *peer)
+{
+    return peer->configured || peer->pins > 0;
+}
+/* Removes the entry if the peer was never met, and is not expected any more. */
+void hti_peer_release(struct hti_cluster *c, struct hti_peer *peer);
 /* Stops counting the peer as missed. */
 void hti_peer_unmiss(struct hti_cluster *c, struct hti_peer *peer);
 void hti_peer_forget(struct hti_cluster *c, struct hti_peer *peer);

@@ -4,6 +4,7 @@
 #include "base/report/setting.h"
 #include "node/config/ignored.h"
 #include "node/program/program.h"
+#include "node/server/connect.h"
 #include "node/server/server.h"
 
 static void on_difference(void *arg, const char *section, const char *name)
@@ -47,15 +48,7 @@ static void remove_peer(const struct hti_program *program,
 static void add_peer(const struct hti_program *program,
                      const ht_peer_config *peer)
 {
-    const ht_connect_opts opts = {
-        .name = peer->name,
-        .encryption = peer->encryption,
-        .protocol = peer->protocol,
-        .server_name = peer->server_name,
-        .heartbeat_ms = peer->heartbeat_ms,
-        .silence_ms = peer->silence_ms,
-    };
-    ht_err err = ht_connect(program->node, peer->address, &opts);
+    ht_err err = hti_connect_configured(program->node, peer);
 
     hti_program_log(program, err == HT_OK ? HT_LOG_INFO : HT_LOG_ERROR,
                     "HT-NODE-RELOAD-PEER", "added=\"%s\" err=\"%s\"",

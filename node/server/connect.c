@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* connect.c - implements the public functions that connect a node to other
  * nodes and disconnect it from them. */
+#include "node/server/connect.h"
+
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -127,10 +129,11 @@ static ht_err begin(ht_node *node)
                           why != NULL ? why : "");
 }
 
-ht_err
-ht_connect(ht_node *node, const char *address, const ht_connect_opts *opts)
+static ht_err start_connect(ht_node *node,
+                            const char *address,
+                            const ht_connect_opts *opts,
+                            bool is_configured)
 {
-    static const ht_connect_opts none = {0};
     struct hti_server *server = hti_server_of(node);
     struct hti_target target;
     ht_err err;
@@ -139,13 +142,35 @@ ht_connect(ht_node *node, const char *address, const ht_connect_opts *opts)
     if (err != HT_OK || server->child != NULL) {
         return err; /* the parent has the node's links */
     }
-    opts = opts == NULL ? &none : opts;
     err = make_target(server, address, opts, &target);
     if (err != HT_OK) {
         return err;
     }
+    target.is_configured = is_configured;
     return hti_cluster_connect(server->cluster, &target, opts->once, NULL,
                                NULL);
+}
+
+ht_err
+ht_connect(ht_node *node, const char *address, const ht_connect_opts *opts)
+{
+    static const ht_connect_opts none = {0};
+
+    return start_connect(node, address, opts == NULL ? &none : opts, false);
+}
+
+ht_err hti_connect_configured(ht_node *node, const ht_peer_config *peer)
+{
+    const ht_connect_opts opts = {
+        .name = peer->name,
+        .encryption = peer->encryption,
+        .protocol = peer->protocol,
+        .server_name = peer->server_name,
+        .heartbeat_ms = peer->heartbeat_ms,
+        .silence_ms = peer->silence_ms,
+    };
+
+    return start_connect(node, peer->address, &opts, true);
 }
 
 ht_err
