@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
@@ -194,7 +195,7 @@ void hti_cluster_set_keys(struct hti_cluster *c, struct hti_keyring *keys)
 uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
 {
     struct hti_dial_copy dial;
-    uint64_t next_ms, broken_ms;
+    uint64_t next_ms, broken_ms, settle_ms = hti_links_settle(c, now_ms);
 
     pthread_mutex_lock(&c->lock);
     while (hti_dials_next(c, now_ms, &dial)) {
@@ -206,7 +207,7 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
     next_ms = hti_links_renew(c, now_ms, next_ms);
     hti_cluster_unlock(c);
     broken_ms = hti_links_expire(c, now_ms);
-    return broken_ms < next_ms ? broken_ms : next_ms;
+    return MIN(next_ms, MIN(broken_ms, settle_ms));
 }
 
 /* ---- connect ------------------------------------------------------------ */

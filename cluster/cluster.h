@@ -208,6 +208,20 @@ HT_MUSTUSE ht_err hti_cluster_connect(struct hti_cluster *cluster,
 /* Disconnects the named node, and tells it so.  The two nodes do not connect
  * again until a caller asks for that or one of them restarts. */
 ht_err hti_cluster_disconnect(struct hti_cluster *cluster, const char *name);
+
+/* It describes a peer that the configuration no longer has. */
+struct hti_withdrawal {
+    const char *address;
+    const char *name; /* may be NULL */
+    /* Its links wait this long for another target, or for a peer's list. */
+    uint32_t grace_ms;
+    bool ends_links; /* They end even if something else leads to their nodes. */
+};
+/* Stops dialling the address, or returns HT_ENOENT.  Unlike a disconnect, it
+ * forbids no later link. */
+ht_err hti_cluster_withdraw(struct hti_cluster *cluster,
+                            const struct hti_withdrawal *withdrawal);
+
 /* Tells all peers that this node will stop within within_ms, so that they
  * prefer other nodes for new work.  Peers of an older release are told instead
  * that this node's actors have left their groups. */

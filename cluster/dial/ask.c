@@ -125,3 +125,16 @@ void hti_ask_after_leave(struct hti_link *link)
     }
     c->io->tick_at(c->io_arg, link->now_ms);
 }
+
+void hti_ask_all(struct hti_cluster *c)
+{
+    pthread_mutex_lock(&c->lock);
+    for (unsigned i = 0; i < c->index.counts[HTI_LINKS_INFORMANT]; i++) {
+        uint64_t informant = take_turn(c);
+
+        hti_cluster_unlock(c);
+        ask(c, informant);
+        pthread_mutex_lock(&c->lock);
+    }
+    hti_cluster_unlock(c);
+}

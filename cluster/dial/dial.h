@@ -165,6 +165,8 @@ void hti_topology_learn(struct hti_link *link,
 void hti_ask_new_peer(struct hti_link *link);
 void hti_ask_at_heartbeat(struct hti_link *link);
 void hti_ask_after_leave(struct hti_link *link);
+/* Asks all informants now.  The caller holds no lock. */
+void hti_ask_all(struct hti_cluster *c);
 /* Returns whether no other node can dial this one. */
 bool hti_cluster_is_client(const struct hti_cluster *c);
 

@@ -159,6 +159,7 @@ static void compare_targets(struct hti_cluster *c,
 
     TAILQ_FOREACH (dial, &c->dials, entry) {
         bool orphan = dial->unlisted && !dial->is_source &&
+                      dial->withdrawn_until_ms == 0 &&
                       hti_target_is_alike(&dial->target, &source->target);
 
         if (dial->source != source && !orphan) {

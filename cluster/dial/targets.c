@@ -57,6 +57,23 @@ static bool copy_target(const struct hti_target *from,
     return true;
 }
 
+/* A target that replaces a withdrawn one knows its node without a handshake,
+ * which could displace a link that cannot resume. */
+static void inherit(struct hti_cluster *c, struct hti_dial *dial)
+{
+    const struct hti_dial *old;
+
+    TAILQ_FOREACH (old, &c->dials, entry) {
+        if (old->withdrawn_until_ms != 0 && !old->is_source &&
+            dial->target.name == NULL &&
+            strcmp(old->target.address, dial->target.address) == 0) {
+            memcpy(dial->peer_name, old->peer_name, sizeof dial->peer_name);
+            dial->was_reached = old->was_reached;
+            dial->mends = old->mends;
+        }
+    }
+}
+
 ht_err hti_dial_new(struct hti_cluster *c,
                     const struct hti_target *target,
                     struct hti_dial **ret_dial)
@@ -80,6 +97,9 @@ ht_err hti_dial_new(struct hti_cluster *c,
     dial->made_ms = dial->since_ms = dial->due_ms = ht_now_ms(c->node);
     hti_backoff_init(&dial->backoff, c->config.redial_min_ms,
                      c->config.redial_max_ms);
+    if (c->settle_ms != 0) {
+        inherit(c, dial);
+    }
     TAILQ_INIT(&dial->waiters);
     TAILQ_INSERT_TAIL(&c->dials, dial, entry);
     c->dials_count++;

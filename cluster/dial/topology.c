@@ -260,7 +260,8 @@ static bool know_all(struct hti_cluster *c, struct known **known)
         }
     }
     TAILQ_FOREACH (dial, &c->dials, entry) {
-        good = good && (dial->target.erlang || know_dial(c, known, dial));
+        good = good && (dial->target.erlang || dial->withdrawn_until_ms != 0 ||
+                        know_dial(c, known, dial));
     }
     return good;
 }
@@ -418,6 +419,20 @@ static bool take_list(struct hti_cluster *c,
     return is_due;
 }
 
+/* Two peers that a reload has removed must not keep each other. */
+static bool is_withdrawn(struct hti_cluster *c, const struct hti_link *link)
+{
+    const struct hti_dial *dial;
+
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        if (dial->withdrawn_until_ms != 0 &&
+            strcmp(dial->peer_name, link->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void hti_topology_learn(struct hti_link *link,
                         const Hardtack__Wire__NodeSessions *m)
 {
@@ -433,7 +448,7 @@ void hti_topology_learn(struct hti_link *link,
         hti_link_reindex(link);
     }
     /* know_all() walks all links, and the answer of a client is often empty. */
-    is_due = m->n_sessions != 0 && take_list(c, m);
+    is_due = m->n_sessions != 0 && !is_withdrawn(c, link) && take_list(c, m);
     hti_cluster_unlock(c);
     if (is_due) {
         c->io->tick_at(c->io_arg, link->now_ms);

@@ -272,7 +272,7 @@ static bool has_left(struct hti_cluster *c,
         hti_slots_find(&c->slots, hello->instance);
     struct hti_dial *dial = link->dial;
 
-    if (dial == NULL || !hello->hardtack || slot == NULL ||
+    if (dial == NULL || !hello->hardtack || slot == NULL || slot->may_return ||
         hti_dial_root(dial)->asked_at >= slot->left_at) {
         return false;
     }

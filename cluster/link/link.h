@@ -151,4 +151,10 @@ const char *hti_first_release_ended(struct hti_link *link, ht_err why);
 
 void hti_extension_inbound(void *arg, const Hardtack__Wire__Extension *m);
 
+/* ---- disconnect.c ------------------------------------------------------- */
+
+/* Keeps or ends the links of withdrawn targets, and returns when it must be
+ * called again. */
+uint64_t hti_links_settle(struct hti_cluster *c, uint64_t now_ms);
+
 #endif /* HTI_CLUSTER_LINK_LINK_H */

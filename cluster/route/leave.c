@@ -14,7 +14,8 @@
 #include "cluster/dial/dial.h"
 #include "cluster/route/route.h"
 
-static struct hti_frame *leave_frame(uint32_t within_ms, const char *why)
+static struct hti_frame *
+leave_frame(uint32_t within_ms, const char *why, bool may_return)
 {
     Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
     Hardtack__Wire__Leave m = HARDTACK__WIRE__LEAVE__INIT;
@@ -23,6 +24,7 @@ static struct hti_frame *leave_frame(uint32_t within_ms, const char *why)
     m.within_ms = within_ms;
     m.why = hti_pb_bytes(why, strlen(why));
     m.has_why = m.why.len > 0;
+    m.has_may_return = m.may_return = may_return;
     ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_LEAVE;
     ext.leave = &m;
     return hti_frame_ext(&ext, HTI_PAIR_CONTROL);
@@ -31,8 +33,16 @@ static struct hti_frame *leave_frame(uint32_t within_ms, const char *why)
 void hti_link_leave(struct hti_link *link, uint32_t within_ms, const char *why)
 {
     if (link->capabilities & HTI_CAP_MEMBERS) {
-        hti_link_push(link, leave_frame(within_ms, why));
+        hti_link_push(link, leave_frame(within_ms, why, false));
     }
+}
+
+void hti_link_part(struct hti_link *link, bool may_return)
+{
+    if (link->capabilities & HTI_CAP_MEMBERS) {
+        hti_link_push(link, leave_frame(0, "disconnected", may_return));
+    }
+    hti_link_close(link, HT_ECLOSED);
 }
 
 void hti_cluster_leave(struct hti_cluster *c,
@@ -88,6 +98,7 @@ void hti_leave_inbound(struct hti_link *link, const Hardtack__Wire__Leave *m)
     slot = hti_slots_get(&c->slots, link->handle);
     if (slot != NULL) {
         slot->left_at = ++c->next_order;
+        slot->may_return = m->may_return;
     }
     hti_cluster_unlock(c);
     hti_rt_node_leaves(c->node, link->handle);

@@ -145,6 +145,9 @@ void hti_announced_forget(struct hti_link *link);
 void hti_link_leave(struct hti_link *link, uint32_t within_ms, const char *why);
 /* Tells a new peer, if this node has begun to leave. */
 void hti_leave_repeat(struct hti_link *link);
+/* Tells the peer of a disconnect, and closes the link.  Unless may_return, the
+ * peer does not dial this incarnation again by itself. */
+void hti_link_part(struct hti_link *link, bool may_return);
 void hti_leave_inbound(struct hti_link *link, const Hardtack__Wire__Leave *m);
 
 /* ---- flush.c ------------------------------------------------------------ */

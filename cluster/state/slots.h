@@ -80,6 +80,7 @@ struct hti_node_slot {
     /* When one of the two nodes announced that it leaves the other, as a value
      * of cluster->next_order.  It is 0 if neither has. */
     uint64_t left_at;
+    bool may_return; /* A reload has set left_at, which then forbids no dial. */
     /* The generation of the next resumable link to the node.  It is 0 before
      * the first link. */
     uint64_t link_generation;

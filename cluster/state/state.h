@@ -116,6 +116,10 @@ struct hti_dial {
     uint64_t listed_at;
     unsigned failed_unlisted; /* attempts that have failed since then */
 
+    /* If a reload has withdrawn the target, its link waits until then; see
+     * link/disconnect.c.  Otherwise this is 0. */
+    uint64_t withdrawn_until_ms;
+
     /* See dial/sources.c. */
     struct hti_dial *source; /* whose list has the address; NULL: none */
     bool parked;    /* not dialled any more while a source or a peer lists it */
@@ -463,6 +467,7 @@ struct hti_cluster {
     _Atomic uint64_t grace_due_ms; /* of hti_links_expire() */
     uint64_t leaves_by_ms;         /* as the peers were told */
     _Atomic uint64_t flush_rounds;
+    _Atomic uint64_t settle_ms; /* of hti_links_settle(); 0: never */
     uint64_t next_order, next_dial, last_connection_id;
     struct hti_slots slots;
     struct hti_peer *peers;

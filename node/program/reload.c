@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* reload.c - reads a node's configuration file again after SIGHUP, and applies
  * the settings that can change while the node runs. */
+#include <string.h>
+
 #include "base/report/setting.h"
 #include "node/config/ignored.h"
 #include "node/program/program.h"
 #include "node/server/connect.h"
 #include "node/server/server.h"
+
+/* The links of a removed peer wait this long for whatever replaces it. */
+#define PEER_GRACE_MS 5000
 
 static void on_difference(void *arg, const char *section, const char *name)
 {
@@ -34,14 +39,85 @@ static bool has_peer(const ht_config_file *file,
     return false;
 }
 
-static void remove_peer(const struct hti_program *program,
-                        const ht_peer_config *peer)
+static bool is_same_text(const char *a, const char *b)
 {
-    ht_err err = ht_disconnect(program->node,
-                               peer->name != NULL ? peer->name : peer->address);
+    return a != NULL && b != NULL && strcmp(a, b) == 0;
+}
+
+/* What a new file has at the address of a section that it lacks. */
+enum successor { NO_SECTION, OTHER_TIMES, OTHER_NAME_OR_PROTECTION };
+
+static enum successor successor_of(const ht_config_file *after,
+                                   const struct hti_peer_section *old)
+{
+    const struct hti_peer_section *at = NULL;
+    struct hti_peer_section retimed = *old;
+    enum successor found = NO_SECTION;
+
+    while ((at = ht_config_next(after, "peer", at)) != NULL) {
+        if (is_same_text(at->set.address, old->set.address)) {
+            retimed.set.heartbeat_ms = at->set.heartbeat_ms;
+            retimed.set.silence_ms = at->set.silence_ms;
+            if (hti_settings_equal(hti_peer_settings, at, &retimed)) {
+                return OTHER_TIMES;
+            }
+            found = OTHER_NAME_OR_PROTECTION;
+        }
+    }
+    return found;
+}
+
+static bool adds_peer(const ht_config_file *before, const ht_config_file *after)
+{
+    const struct hti_peer_section *at = ht_config_next(after, "peer", NULL);
+
+    while (at != NULL && has_peer(before, at)) {
+        at = ht_config_next(after, "peer", at);
+    }
+    return at != NULL;
+}
+
+static ht_err withdraw(const struct hti_program *program,
+                       const ht_config_file *after,
+                       const struct hti_peer_section *old)
+{
+    const struct hti_server *server = hti_server_of(program->node);
+    enum successor successor = successor_of(after, old);
+    struct hti_withdrawal w = {.address = old->set.address,
+                               .name = old->set.name,
+                               .ends_links =
+                                   successor == OTHER_NAME_OR_PROTECTION};
+    const struct hti_peer_section *at = NULL;
+    ht_err err;
+
+    if (server->child != NULL) {
+        return HT_OK; /* The parent has the node's links. */
+    }
+    if (!w.ends_links &&
+        (successor == OTHER_TIMES || server->settings->c.transitive ||
+         adds_peer(program->file, after))) {
+        w.grace_ms = PEER_GRACE_MS;
+    }
+    err = hti_cluster_withdraw(server->cluster, &w);
+    /* That has also hit the unchanged sections with this address or name. */
+    while ((at = ht_config_next(after, "peer", at)) != NULL) {
+        if ((is_same_text(at->set.address, w.address) ||
+             is_same_text(at->set.name, w.name)) &&
+            has_peer(program->file, at)) {
+            (void)hti_connect_configured(program->node, &at->set);
+        }
+    }
+    return err;
+}
+
+static void remove_peer(const struct hti_program *program,
+                        const ht_config_file *after,
+                        const struct hti_peer_section *old)
+{
+    ht_err err = withdraw(program, after, old);
 
     hti_program_log(program, HT_LOG_INFO, "HT-NODE-RELOAD-PEER",
-                    "removed=\"%s\" err=\"%s\"", peer->address,
+                    "removed=\"%s\" err=\"%s\"", old->set.address,
                     err == HT_OK ? "" : ht_strerror(err));
 }
 
@@ -62,7 +138,7 @@ static void reload_peers(const struct hti_program *program,
 
     while ((peer = ht_config_next(program->file, "peer", peer)) != NULL) {
         if (!has_peer(after, peer)) {
-            remove_peer(program, &peer->set);
+            remove_peer(program, after, peer);
         }
     }
     while ((peer = ht_config_next(after, "peer", peer)) != NULL) {

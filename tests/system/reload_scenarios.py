@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Edits of a [peer] section, and the links that they keep or end."""
+import signal
+
+from harness import equal, scenario, until
+
+
+def configure(scene, peers):
+    sections = "".join(f"[peer p{number}]\n{lines}\n" for number, lines in enumerate(peers))
+    return scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n{sections}")
+
+
+def reload(node, *peers):
+    configure(node.scene, peers)
+    before = node.log().count("HT-NODE-RELOADED")
+    node.signal(signal.SIGHUP)
+    until("the node reloads", lambda: node.log().count("HT-NODE-RELOADED") > before)
+
+
+def links_made(node, peer):
+    return node.log().count(f'HT-NODE-UP name="{peer.full}"')
+
+
+@scenario
+def other_times_and_a_file_keep_the_link(scene):
+    b, removed = scene.node("b"), scene.node("removed")
+    a = scene.node("a", config=configure(scene, [f"address = {b.address()}", f"address = {removed.address()}"]))
+    a.sees(b, removed)
+    reload(a, f"address = {b.address()}\nsilence = 90s", f"address = {removed.address()}")
+    reload(a, "address = file:" + scene.write("peers", b.address() + "\n"))
+    a.sees(b)  # The node decides about both links at the same time.
+    equal(links_made(a, b), 1, "the number of links to b")
+
+
+@scenario
+def another_name_ends_the_link(scene):
+    b = scene.node("b")
+    a = scene.node("a", config=configure(scene, [f"address = {b.address()}"]))
+    a.sees(b)
+    reload(a, f"address = {b.address()}\nname = other@test")
+    a.sees()
+    reload(a, f"address = {b.address()}\nname = {b.full}")
+    a.sees(b)
+    equal(links_made(a, b), 2, "the number of links to b")
+
+
+@scenario
+def one_of_two_sections_for_an_address_is_removed(scene):
+    b = scene.node("b")
+    plain, timed = f"address = {b.address()}", f"address = {b.address()}\nsilence = 90s"
+    a = scene.node("a", config=configure(scene, [plain, timed]))
+    a.sees(b)
+    made = links_made(a, b)
+    reload(a, plain)
+    a.sees(b)
+    equal(links_made(a, b), made, "the number of links to b")
