@@ -195,7 +195,9 @@ void hti_cluster_set_keys(struct hti_cluster *c, struct hti_keyring *keys)
 uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
 {
     struct hti_dial_copy dial;
-    uint64_t next_ms, broken_ms, settle_ms = hti_links_settle(c, now_ms);
+    uint64_t settle_ms = hti_links_settle(c, now_ms);
+    uint64_t renew_ms = hti_links_renew(c, now_ms);
+    uint64_t next_ms, broken_ms;
 
     pthread_mutex_lock(&c->lock);
     while (hti_dials_next(c, now_ms, &dial)) {
@@ -204,10 +206,9 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
         pthread_mutex_lock(&c->lock);
     }
     next_ms = hti_ports_check(c, now_ms, hti_dials_expire(c, now_ms));
-    next_ms = hti_links_renew(c, now_ms, next_ms);
     hti_cluster_unlock(c);
     broken_ms = hti_links_expire(c, now_ms);
-    return MIN(next_ms, MIN(broken_ms, settle_ms));
+    return MIN(MIN(next_ms, broken_ms), MIN(settle_ms, renew_ms));
 }
 
 /* ---- connect ------------------------------------------------------------ */

@@ -16,7 +16,7 @@
     (HTI_CAP_EXTENSIONS | HTI_CAP_FRAGMENTS | HTI_CAP_STREAM | HTI_CAP_FLOW |  \
      HTI_CAP_MEMBERS | HTI_CAP_DENIALS | HTI_CAP_RUNS | HTI_CAP_NAMESAKES |    \
      HTI_CAP_USERS | HTI_CAP_LISTS | HTI_CAP_VOUCHING | HTI_CAP_MANY_GROUPS |  \
-     HTI_CAP_FLUSH)
+     HTI_CAP_FLUSH | HTI_CAP_RENEW)
 
 /* ---- ours --------------------------------------------------------------- */
 

@@ -62,6 +62,7 @@ enum hti_capability {
     HTI_CAP_VOUCHING = 1 << 10, /* knows metadata that vouches for a message */
     HTI_CAP_MANY_GROUPS = 1 << 11, /* keeps more than HTI_OLD_GROUPS_MAX */
     HTI_CAP_FLUSH = 1 << 12,       /* answers Flush */
+    HTI_CAP_RENEW = 1 << 13,       /* dials again when it gets Renew */
 };
 /* Releases up to 0.5.0 keep only so many groups of one peer. */
 #define HTI_OLD_GROUPS_MAX 65536u

@@ -62,6 +62,9 @@ void hti_dials_lost(struct hti_cluster *c,
 void hti_dial_joined(struct hti_cluster *c,
                      struct hti_dial *dial,
                      struct hti_link *link);
+/* Dials the peer of a working link once more, with certificates.  Returns false
+ * if no such target leads to it. */
+bool hti_dials_again(struct hti_cluster *c, struct hti_link *link);
 /* Redials the peer of a link that has lost its connection.  The dial starts at
  * once, or after a pause if the last few connections made no progress
  * either. */

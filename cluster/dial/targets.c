@@ -628,6 +628,33 @@ bool hti_dial_is_over(const struct hti_dial *dial)
     return dial->unlisted && !dial->mends;
 }
 
+static bool rests_on(const struct hti_dial *dial, const struct hti_link *link)
+{
+    return dial->link == link || (dial->state == HTI_TARGET_MET &&
+                                  strcmp(dial->peer_name, link->name) == 0);
+}
+
+/* A target whose attempt fails finds the link again, and so becomes MET. */
+bool hti_dials_again(struct hti_cluster *c, struct hti_link *link)
+{
+    struct hti_dial *dial;
+    bool dials = false;
+
+    TAILQ_FOREACH (dial, &c->dials, entry) {
+        if (rests_on(dial, link) && !dial->parked &&
+            dial->target.encryption == HT_ENCRYPT_TLS) {
+            link->dial = link->dial == dial ? NULL : link->dial;
+            dial->link = NULL;
+            dial->mends = true;
+            set_state(c, dial, HTI_TARGET_WAITING);
+            dial->due_ms = dial->since_ms;
+        }
+        dials |= dial->mends && strcmp(dial->peer_name, link->name) == 0;
+    }
+    link->wants_conn = dials;
+    return dials;
+}
+
 void hti_dials_broken(struct hti_cluster *c,
                       struct hti_link *link,
                       bool had_progress)
@@ -635,8 +662,7 @@ void hti_dials_broken(struct hti_cluster *c,
     struct hti_dial *dial;
 
     TAILQ_FOREACH (dial, &c->dials, entry) {
-        if (dial->link == link || (dial->state == HTI_TARGET_MET &&
-                                   strcmp(dial->peer_name, link->name) == 0)) {
+        if (rests_on(dial, link)) {
             dial->link = NULL;
             dial->mends = true;
             if (had_progress) {

@@ -248,8 +248,9 @@ static bool is_superfluous(struct hti_cluster *c,
         return false;
     }
     TAILQ_FOREACH (other, &peer->links, peer_entry) {
-        if (other->hardtack == hello->hardtack && other->is_ready &&
-            !other->is_broken && hti_link_is_fresh(other, link->now_ms) &&
+        if (other->hardtack == hello->hardtack && !other->wants_conn &&
+            other->is_ready && !other->is_broken &&
+            hti_link_is_fresh(other, link->now_ms) &&
             hti_dial_allows(link->dial, other)) {
             if (proved) {
                 memcpy(link->dial->peer_name, hello->name, sizeof hello->name);

@@ -142,6 +142,7 @@ static ht_err write_on(struct hti_link *link, struct hti_link_conn *conn)
         link->writer->was_left = true;
     }
     set_writer(link, conn);
+    link->wants_conn = false;
     conn->is_further = offset > link->from;
     conn->from = link->from = offset;
     hti_stream_seek(&link->out, offset);
@@ -215,7 +216,7 @@ static ht_err begin(struct hti_link_conn *conn, uint64_t now_ms)
         }
         if (conn->initiated) {
             err = link->writer != NULL && conn->mode == link->mode &&
-                          hti_link_is_fresh(link, now_ms)
+                          !link->wants_conn && hti_link_is_fresh(link, now_ms)
                       ? HT_EDUPLICATE
                       : write_on(link, conn);
         }
@@ -278,6 +279,9 @@ take_from(struct hti_link_conn *conn, const uint8_t *data, size_t len)
         conn->has_from = true;
         if (!conn->initiated && is_better(link, conn)) {
             err = write_on(link, conn);
+        }
+        if (link->writer == conn) {
+            hti_renew_finish(link);
         }
     }
     hti_decoded_fini(&d);

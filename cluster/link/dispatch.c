@@ -74,6 +74,9 @@ void hti_extension_inbound(void *arg, const Hardtack__Wire__Extension *m)
     case HARDTACK__WIRE__EXTENSION__MSG_FLUSHED:
         hti_flush_answered(link, m->flushed);
         break;
+    case HARDTACK__WIRE__EXTENSION__MSG_RENEW:
+        hti_renew_inbound(link);
+        break;
     case HARDTACK__WIRE__EXTENSION__MSG_ASK:
         hti_witness_asked(link, m->ask);
         break;

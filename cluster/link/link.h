@@ -113,10 +113,13 @@ uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms);
 
 /* ---- renew.c: the caller holds the cluster's lock ----------------------- */
 
-/* Moves the next few links off their outdated connections.  Returns when to
- * call it again, or next_ms if that is earlier. */
-uint64_t
-hti_links_renew(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms);
+/* Moves some links with an outdated certificate to new connections, and returns
+ * when it must be called again. */
+uint64_t hti_links_renew(struct hti_cluster *c, uint64_t now_ms);
+/* Dials again for a peer that has a new certificate. */
+void hti_renew_inbound(struct hti_link *link);
+/* Closes the outdated connections, once both nodes write on a new one. */
+void hti_renew_finish(struct hti_link *link);
 
 /* ---- admit.c: the caller holds link->lock ------------------------------- */
 

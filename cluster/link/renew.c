@@ -4,11 +4,13 @@
  *
  * A peer closes a connection when the certificate that this node showed on it
  * has expired or is no longer trusted.  So a node that has got a new
- * certificate closes its old connections first, and each link resumes on a new
- * connection.  Only a few links move at a time, because thousands of handshakes
- * at once would take longer than the links' grace periods. */
-#include <sys/param.h>
-
+ * certificate moves each link to a new connection.  The node that has dialled
+ * dials again, and the old connection stays until both write on the new one.
+ * Otherwise the link would count as broken, which makes a store elect a leader.
+ *
+ * Only a few links move at a time, because thousands of handshakes at once
+ * would keep the node from its work. */
+#include "cluster/dial/dial.h"
 #include "cluster/link/link.h"
 
 #define MOVING_MAX 8
@@ -16,6 +18,8 @@
 #define MOVE_MS 1000
 /* The interval at which the moving links are checked. */
 #define CHECK_MS 10
+/* A move that has failed is tried again after this time. */
+#define RETRY_MS 10000
 
 bool hti_link_conn_is_revoked(const struct hti_link_conn *conn)
 {
@@ -38,6 +42,7 @@ bool hti_link_conn_renew(struct hti_link_conn *conn)
     }
     pthread_mutex_lock(&c->lock);
     pthread_mutex_lock(&link->gate);
+    link->moved_ms = conn->is_outdated ? link->moved_ms : 0;
     conn->is_outdated = true;
     pthread_mutex_unlock(&link->gate);
     link->is_outdated = true;
@@ -47,48 +52,121 @@ bool hti_link_conn_renew(struct hti_link_conn *conn)
     return true;
 }
 
-/* Closes the link's outdated connections, unless the link is broken: it would
- * then lose the longer grace period of a silent connection.  Returns false when
- * the move is over. */
-static bool move(struct hti_link *link, uint64_t now_ms)
+/* Returns whether there was such a connection. */
+static bool close_outdated(struct hti_link *link,
+                           const struct hti_link_conn *except)
 {
     struct hti_link_conn *conn;
-    bool has_outdated = false, has_writer;
+    bool found = false;
 
     pthread_mutex_lock(&link->gate);
     TAILQ_FOREACH (conn, &link->conns, entry) {
-        has_outdated = has_outdated || conn->is_outdated;
-        if (conn->is_outdated && !link->is_broken) {
+        if (conn->is_outdated && conn != except) {
             conn->io->close(conn->io_arg, HT_ENOCONN);
-            link->moved_ms = now_ms;
+            found = true;
         }
     }
-    has_writer = link->writer != NULL;
     pthread_mutex_unlock(&link->gate);
-    if (has_outdated && link->is_broken) {
-        hti_link_requeue(link, HTI_LINKS_OUTDATED);
-    }
-    return has_outdated || (!has_writer && now_ms < link->moved_ms + MOVE_MS);
+    return found;
 }
 
-uint64_t
-hti_links_renew(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms)
+void hti_renew_finish(struct hti_link *link)
 {
-    struct hti_index_entry *at =
-        TAILQ_FIRST(&c->index.sets[HTI_LINKS_OUTDATED]);
-    unsigned moving = 0;
+    if (close_outdated(link, link->writer)) {
+        hti_log(hti_rt_log(link->cluster->node), HT_LOG_DEBUG,
+                "HT-NODE-RENEWED", "name=\"%s\"", link->name);
+    }
+}
 
-    while (at != NULL && moving < MOVING_MAX) {
+void hti_renew_inbound(struct hti_link *link)
+{
+    struct hti_cluster *c = link->cluster;
+
+    if (link->outlives && link->mode == HTI_MODE_TLS) {
+        pthread_mutex_lock(&c->lock);
+        (void)hti_dials_again(c, link);
+        hti_cluster_unlock(c);
+        c->io->tick_at(c->io_arg, link->now_ms);
+    }
+}
+
+static void ask_to_dial(struct hti_cluster *c, uint64_t handle)
+{
+    Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
+    Hardtack__Wire__Renew m = HARDTACK__WIRE__RENEW__INIT;
+
+    ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_RENEW;
+    ext.renew = &m;
+    (void)hti_route_push(c, handle, hti_frame_ext(&ext, HTI_PAIR_CONTROL),
+                         HTI_ROOM_URGENT);
+}
+
+/* Returns whether the peer must be asked to dial.  After a failure both nodes
+ * dial, since either may have lost its way to the other.  An older peer dials
+ * only when the connection closes. */
+static bool
+begin_move(struct hti_cluster *c, struct hti_link *link, uint64_t now_ms)
+{
+    bool can_ask = (link->capabilities & HTI_CAP_RENEW) != 0;
+    bool has_failed = link->moved_ms != 0;
+    bool dials =
+        (link->initiated || !can_ask || has_failed) && hti_dials_again(c, link);
+
+    link->moved_ms = now_ms;
+    if (!can_ask && (!dials || (has_failed && !link->initiated))) {
+        close_outdated(link, NULL);
+    }
+    return can_ask && (!dials || has_failed);
+}
+
+static bool has_moved(struct hti_link *link, uint64_t now_ms)
+{
+    const struct hti_link_conn *conn;
+    bool has;
+
+    pthread_mutex_lock(&link->gate);
+    has = link->writer != NULL || now_ms >= link->moved_ms + MOVE_MS;
+    TAILQ_FOREACH (conn, &link->conns, entry) {
+        has = has && !conn->is_outdated;
+    }
+    pthread_mutex_unlock(&link->gate);
+    return has;
+}
+
+uint64_t hti_links_renew(struct hti_cluster *c, uint64_t now_ms)
+{
+    uint64_t asked[MOVING_MAX], next_ms = UINT64_MAX;
+    unsigned moving = 0, asked_count = 0;
+    struct hti_index_entry *at;
+
+    pthread_mutex_lock(&c->lock);
+    at = TAILQ_FIRST(&c->index.sets[HTI_LINKS_OUTDATED]);
+    for (unsigned left = c->index.counts[HTI_LINKS_OUTDATED];
+         left > 0 && moving < MOVING_MAX; left--) {
         struct hti_link *link = at->link;
+        uint64_t age_ms =
+            link->moved_ms != 0 ? now_ms - link->moved_ms : UINT64_MAX;
 
         at = TAILQ_NEXT(at, entry);
         /* A node that leaves neither dials nor is dialled. */
-        if (!c->leaving && !link->leaving && move(link, now_ms)) {
-            moving++;
-        } else {
+        if (c->leaving || link->leaving || has_moved(link, now_ms)) {
             link->is_outdated = false;
             hti_link_reindex(link);
+        } else if (age_ms < MOVE_MS) {
+            moving++;
+        } else if (age_ms < RETRY_MS || link->is_broken) {
+            hti_link_requeue(link, HTI_LINKS_OUTDATED);
+            next_ms = now_ms + MOVE_MS;
+        } else {
+            moving++;
+            if (begin_move(c, link, now_ms)) {
+                asked[asked_count++] = link->handle;
+            }
         }
     }
-    return moving > 0 ? MIN(next_ms, now_ms + CHECK_MS) : next_ms;
+    hti_cluster_unlock(c);
+    while (asked_count > 0) {
+        ask_to_dial(c, asked[--asked_count]);
+    }
+    return moving > 0 ? now_ms + CHECK_MS : next_ms;
 }

@@ -380,7 +380,10 @@ struct hti_link {
     char name[HTI_NAME_BUF]; /* "" until known */
     char connection_string[HTI_NAME_BUF];
     bool is_outdated;  /* it is to move, or moves, to a new connection */
-    uint64_t moved_ms; /* when its outdated connection was closed */
+    uint64_t moved_ms; /* when it last began to move; 0: not yet */
+    /* This node dials for a renewal, and takes the next connection although the
+     * present one works. */
+    _Atomic bool wants_conn;
     struct hti_link_index index;
 
     /* Under the mirror's lock. */

@@ -334,6 +334,10 @@ TEST(test_a_role_is_told_only_the_ends_of_members_that_it_may_see)
 
 /* ---- a new certificate -------------------------------------------------- */
 
+/* These peers dial only when their connection closes.  test_renew.c has the
+ * others. */
+static const struct pipe_opts older = {.lacks = HTI_CAP_RENEW};
+
 static void renew_devices(void)
 {
     for (unsigned i = 0; i < DEVICES; i++) {
@@ -347,7 +351,7 @@ TEST(test_links_move_a_few_at_a_time_and_lose_nothing)
     unsigned most = 0, rounds = 0;
 
     begin(7);
-    join_devices((struct pipe_opts){0});
+    join_devices(older);
     for (unsigned i = 0; i < DEVICES; i++) {
         CHECK_OK(probe_spawn(devices[i], NULL, false, &sinks[i]));
         sinks[i].ref.node = link_of(hub, devices[i])->handle;
@@ -379,7 +383,7 @@ TEST(test_silent_links_do_not_hold_up_the_move)
     enum { SILENT = 10 };
 
     begin(8);
-    join_devices((struct pipe_opts){0});
+    join_devices(older);
     pipe_set_listening(hub, false);
     for (unsigned i = 0; i < SILENT; i++) {
         pipe_stall(devices[i], hub, true);

@@ -14,7 +14,7 @@ struct member {
     ht_node *node;
     struct echo echo;
     /* These count the node's log lines about its links. */
-    _Atomic unsigned ups, downs, breaks, resumes;
+    _Atomic unsigned ups, downs, breaks, resumes, renewals;
 };
 
 static struct log log_ = LOG_INIT;
@@ -32,6 +32,7 @@ count_line(ht_log_level level, const char *id, const char *text, void *arg)
     m->downs += strcmp(id, "HT-NODE-DOWN") == 0;
     m->breaks += strcmp(id, "HT-NODE-BROKEN") == 0;
     m->resumes += strcmp(id, "HT-NODE-RESUMED") == 0;
+    m->renewals += strcmp(id, "HT-NODE-RENEWED") == 0;
     log_line(level, id, text, &log_);
 }
 
@@ -191,7 +192,7 @@ static void check_excluded(struct member *m, const char *reason)
 static void check_untouched(struct member *m)
 {
     check_echo(m->node, "n0@localhost", "x", 1);
-    CHECK(m->ups == 1 && m->breaks == 0 && m->downs == 0);
+    CHECK(m->ups == 1 && m->breaks == 0 && m->renewals == 0 && m->downs == 0);
 }
 
 /* ---- a peer's certificate ----------------------------------------------- */
@@ -320,7 +321,7 @@ TEST(test_a_loaded_hub_changes_its_authority_and_loses_nothing)
     CHECK(pthread_create(&thread, NULL, load, NULL) == 0);
     issue(hub, &new_ca, 30 * DAY);
     CHECK_OK(ht_node_reload(hub->node));
-    WAIT_FOR(hub->resumes >= NODES_MAX - 1);
+    WAIT_FOR(hub->renewals + hub->resumes >= NODES_MAX - 1);
     /* These moves race with the removal of the old authority. */
     for (unsigned i = 1; i < NODES_MAX; i++) {
         issue(&members[i], &new_ca, 30 * DAY);
@@ -331,7 +332,7 @@ TEST(test_a_loaded_hub_changes_its_authority_and_loses_nothing)
         CHECK_OK(ht_node_reload(members[i].node));
     }
     for (unsigned i = 1; i < NODES_MAX; i++) {
-        WAIT_FOR(members[i].breaks > 0 &&
+        WAIT_FOR(members[i].renewals + members[i].breaks > 0 &&
                  members[i].resumes == members[i].breaks);
         check_echo(members[i].node, "n0@localhost", "x", 1);
     }
@@ -412,7 +413,7 @@ TEST(test_no_link_moves_to_a_certificate_that_is_not_valid_yet)
     /* A later move of another node shows that there was time for one. */
     issue(other, &old_ca, 30 * DAY);
     CHECK_OK(ht_node_reload(other->node));
-    WAIT_FOR(other->resumes > 0);
+    WAIT_FOR(other->renewals + other->resumes > 0);
     check_untouched(m);
 }
 

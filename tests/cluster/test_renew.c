@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A link moves to a new connection when a node has got a new certificate. */
+#include "tests/cluster/changes.h"
+
+static struct pipe_node *dialler, *acceptor;
+static struct probe on_dialler, on_acceptor;
+static unsigned sent;
+
+static void dial_with_certificates(struct pipe_node *from, struct pipe_node *to)
+{
+    const struct hti_target target = {.address = to->address,
+                                      .encryption = HT_ENCRYPT_TLS};
+
+    CHECK_OK(hti_cluster_connect(from->cluster, &target, false, NULL, NULL));
+    pipe_run(w, 3 * SECOND);
+}
+
+static void connect_pair(unsigned seed, uint64_t lacks)
+{
+    begin(seed);
+    pipe_set_certificates(w);
+    pipe_set_latency(w, 1 + seed * 7 % 200);
+    dialler = start("dialler", &(struct pipe_opts){.lacks = lacks}, NULL);
+    acceptor = start("acceptor", NULL, NULL);
+    watch(dialler, &on_dialler);
+    watch(acceptor, &on_acceptor);
+    dial_with_certificates(dialler, acceptor);
+    sent = 0;
+}
+
+static void cast_both_ways_for(uint64_t ms)
+{
+    for (uint64_t at = 0; at < ms; at += 20, sent++) {
+        CHECK_OK(ht_cast_name(dialler->node, acceptor->name, "probe", "Note",
+                              NULL, 0));
+        CHECK_OK(ht_cast_name(acceptor->node, dialler->name, "probe", "Note",
+                              NULL, 0));
+        pipe_run(w, 20);
+    }
+}
+
+static void renew(struct pipe_node *node)
+{
+    struct hti_link_conn *conn;
+
+    TAILQ_FOREACH (conn,
+                   &link_of(node, node == dialler ? acceptor : dialler)->conns,
+                   entry) {
+        CHECK(hti_link_conn_renew(conn));
+    }
+}
+
+static void check_moved(unsigned breaks)
+{
+    cast_both_ways_for(5 * SECOND);
+    pipe_run(w, SECOND);
+    CHECK(!link_of(dialler, acceptor)->is_outdated &&
+          !link_of(acceptor, dialler)->is_outdated);
+    CHECK(pipe_connections(w) == 1);
+    CHECK(on_dialler.casts == sent && on_acceptor.casts == sent);
+    CHECK(on_dialler.broken == breaks && on_acceptor.broken == breaks);
+    CHECK(on_dialler.ups == 1 && on_acceptor.ups == 1);
+}
+
+TEST(test_either_or_both_renew_and_the_link_never_breaks)
+{
+    for (unsigned seed = 0; seed < 120; seed++) {
+        connect_pair(seed, 0);
+        if (seed % 2 == 0) {
+            dial_with_certificates(acceptor, dialler);
+        }
+        renew(seed % 3 == 0 ? dialler : acceptor);
+        if (seed % 5 != 0) {
+            cast_both_ways_for(seed % 11 * 60);
+            renew(seed % 3 == 0 ? acceptor : dialler);
+        }
+        check_moved(0);
+    }
+}
+
+TEST(test_the_old_connection_stays_while_no_new_one_can_be_made)
+{
+    unsigned dials;
+
+    connect_pair(1, 0);
+    pipe_set_listening(acceptor, false);
+    dials = pipe_dials(w);
+    renew(acceptor);
+    cast_both_ways_for(MINUTE);
+    assert_in_range(pipe_dials(w) - dials, 5, 7);
+    pipe_set_listening(acceptor, true);
+    pipe_run(w, 10 * SECOND);
+    check_moved(0);
+}
+
+TEST(test_a_cut_during_a_move_loses_nothing)
+{
+    for (unsigned seed = 0; seed < 30; seed++) {
+        connect_pair(seed, 0);
+        renew(seed % 2 == 0 ? dialler : acceptor);
+        cast_both_ways_for(seed % 7 * 100);
+        pipe_break(dialler, acceptor);
+        check_moved(1);
+    }
+}
+
+TEST(test_the_link_breaks_only_if_an_older_peer_must_dial)
+{
+    connect_pair(1, HTI_CAP_RENEW);
+    renew(acceptor);
+    check_moved(1);
+
+    connect_pair(1, HTI_CAP_RENEW);
+    dial_with_certificates(acceptor, dialler);
+    renew(acceptor);
+    check_moved(0);
+}
+
+TEST(test_a_hub_moves_eight_links_at_a_time)
+{
+    enum { PEERS = 24 };
+    struct hti_link *link;
+    size_t most = 0;
+
+    connect_pair(3, 0);
+    for (unsigned i = 1; i < PEERS; i++) {
+        dial_with_certificates(
+            start((char[]){(char)('a' + i), '\0'}, NULL, NULL), acceptor);
+    }
+    TAILQ_FOREACH (link, &acceptor->cluster->links, entry) {
+        CHECK(hti_link_conn_renew(link->writer));
+    }
+    for (unsigned ms = 0; ms < 2000; ms++) {
+        pipe_run(w, 1);
+        most = pipe_connections(w) > most ? pipe_connections(w) : most;
+    }
+    assert_int_equal(most, PEERS + 8);
+    CHECK(acceptor->cluster->index.counts[HTI_LINKS_OUTDATED] == 0);
+    CHECK(pipe_connections(w) == PEERS && on_acceptor.broken == 0);
+}
+
+CHECK_MAIN(NULL, teardown)
