@@ -602,7 +602,8 @@ HT_API HT_MUSTUSE ht_err ht_connect(ht_node *node,
 /**
  * Connects to a peer as ht_connect() does, and blocks until this node knows the
  * peer's actor names and groups.  After an error, the node does not try that
- * peer again.
+ * peer again.  A transitive node that nobody can dial also waits, for up to a
+ * second, until it has tried the nodes that the peer lists.
  *
  * Returns HT_OK, even if the peer was already connected.  Returns HT_ENOCONN if
  * the connection was refused or the host is unreachable, and HT_EINVAL in a
@@ -615,9 +616,10 @@ HT_API HT_MUSTUSE ht_err ht_connect_wait(ht_node *node,
                                          const ht_connect_opts *opts);
 /**
  * Closes the connection to a peer, and stops reconnecting to it.  peer is the
- * peer's name ("name@host"), or its address exactly as it was passed to
- * ht_connect().  The peer stops reconnecting too, until it calls ht_connect()
- * itself or either node restarts.  Returns HT_ENOENT if the peer is not known.
+ * peer's name ("name@host"), or one of its addresses, exactly as it was passed
+ * to ht_connect() or as the peer advertises it.  The peer stops reconnecting
+ * too, until it calls ht_connect() itself or either node restarts.  Returns
+ * HT_ENOENT if the peer is not known.
  */
 HT_API ht_err ht_disconnect(ht_node *node, const char *peer);
 /**
