@@ -19,5 +19,5 @@ $(LEDGER)/client: $(addprefix $(LEDGER)/,client.o clerk.o ledger.pb-c.o) $(ENTIT
 cross-entities: $(CLI_BIN) $(LEDGER_PROGRAMS) $(PLUGINS) python ## releasing: the guarantees of entities, for each storage, language, process and caller
 	$(Q)$(PYTEST) tests/cross/entities.py
 
-drills: $(CLI_BIN) $(LEDGER_PROGRAMS) python ## releasing: the manual's procedures for a bad day, under load
-	$(Q)$(PYTEST) tests/cross/drills.py
+drills: $(CLI_BIN) $(LEDGER_PROGRAMS) python ## releasing: the manual's procedures for a bad day, and rollouts, under load
+	$(Q)$(PYTEST) tests/cross/drills.py tests/cross/rollouts.py

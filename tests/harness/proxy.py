@@ -4,6 +4,7 @@ import contextlib
 import os
 import socket
 import threading
+import time
 from collections.abc import Iterable
 
 from .checks import equal
@@ -18,10 +19,10 @@ def _shut(sockets: Iterable[socket.socket]) -> None:
 
 
 class Proxy:
-    """Passes connections on to `port` of the loopback address."""
+    """Passes connections on to `port` of the loopback address.  It keeps what it has read for `delay_s` seconds."""
 
-    def __init__(self, scene: Scene, port: int) -> None:
-        self.port = port
+    def __init__(self, scene: Scene, port: int, delay_s: float = 0) -> None:
+        self.port, self.delay_s = port, delay_s
         self.sockets: set[socket.socket] = set()
         self.is_open = threading.Event()
         self.is_open.set()
@@ -58,6 +59,7 @@ class Proxy:
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
                 self.is_open.wait()
+                time.sleep(self.delay_s)
                 sink.sendall(data)
         self.is_open.wait()
         _shut([source, sink])

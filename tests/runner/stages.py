@@ -52,6 +52,8 @@ STAGES = {
     "tests/raft/test_failed_calls.c::*": "ci",
     "tests/threads/*::test_fresh_seeds*": "release",
     "tests/threads/*": "ci",
+    "tests/cross/rollouts.py::each_node_is_replaced": "ci",
+    "tests/cross/rollout*": "release",
     "tests/erlang/*": "ci",
     "tests/browser/run.sh::one_page": "ci",
     "tests/browser/*": "release",
