@@ -186,4 +186,34 @@ TEST(test_many_entities_serve_their_capacity)
     CHECK(load.refused > 0 && world_metric("refused_total") >= load.refused);
 }
 
+/* ---- entities that wait for devices ------------------------------------- */
+
+/* Each call waits for 600 ms behind a cast.  One device in eight answers. */
+static void expect_healthy_device_to_answer(bool isolated)
+{
+    const struct world_call *reads[320];
+
+    start_many(isolated);
+    for (unsigned i = 0; i < 320; i++) {
+        (void)BEGIN(0, DEED(.wait_ms = 600), names[i % 64], .cast = true);
+        reads[i] = BEGIN(0, DEED(.wait_ms = i % 8 != 0 ? 500 : 1),
+                         names[i % 64], .timeout_ms = 1000);
+        world_run(20);
+    }
+    for (unsigned i = 0; i < 320; i += 8) {
+        CHECK_OK(end_of(reads[i]));
+    }
+    CHECK(world_metric("refused_total") > 0);
+}
+
+TEST(test_a_healthy_device_answers_beside_offline_ones)
+{
+    expect_healthy_device_to_answer(false);
+}
+
+TEST(test_a_healthy_device_in_a_subprocess_answers_beside_offline_ones)
+{
+    expect_healthy_device_to_answer(true);
+}
+
 CHECK_MAIN(NULL, finish)

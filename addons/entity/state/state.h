@@ -638,7 +638,7 @@ struct hte_request {
     bool posting; /* it is a post of the entity to itself */
     bool changed; /* it has changed the entity */
     bool in_keys;
-    bool was_held_up; /* see work/shed.c */
+    bool was_held_up : 1, was_behind : 1; /* see work/shed.c */
     /* The request is begun even if the node link to its front has ended. */
     bool stays;
     /* The answers to earlier requests of its front have been made durable. */

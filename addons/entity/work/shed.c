@@ -40,6 +40,7 @@ static struct hti_queued_call describe(const struct hte_entity *e,
         .queue = (uintptr_t)e,
         .timeout_ms = request->shed_ms,
         .waited_us = request->waited_us,
+        .was_behind = request->was_behind,
         .is_cancelled = is_cancelled};
 }
 
@@ -58,6 +59,7 @@ void hte_shed_backdate(const struct hte_entity *e,
         hte_min(ht_call_waited_ms(e->manager->self, call), request->arrived_ms);
     request->arrived_ms -= waited_ms;
     request->was_held_up = waited_ms > request->shed_ms / HELD_UP_SHARE;
+    request->was_behind = !e->type->spec.interleave && e->running.count > 0;
     if (is_local) {
         request->shed_ms += (uint32_t)waited_ms;
     } else {

@@ -28,11 +28,13 @@ bool hte_shed_refuses(struct hte_entity *e,
 
 /* Returns the timeout by which the actor may refuse a call, or 0.  An entity
  * that refuses here passes on calls that are just below the limit, and the
- * actor would refuse them all. */
+ * actor would refuse them all.  Nor can the actor see that a call has waited
+ * here for its own entity. */
 static inline uint32_t hte_shed_timeout(const struct hte_entity *e,
                                         const struct hte_request *request)
 {
-    return hti_overload_refuses(e->overload) && !e->type->spec.interleave
+    return (hti_overload_refuses(e->overload) && !e->type->spec.interleave) ||
+                   hti_overload_is_private(e->overload, request->was_behind)
                ? 0
                : request->shed_ms;
 }
