@@ -120,8 +120,9 @@ static bool may_log(ht_node *node, ht_ref full, unsigned *ret_left_out)
 {
     const size_t count = sizeof(node->full_limits) / sizeof(*node->full_limits);
 
-    return hti_log_allow(&node->full_limits[full.pid % count], ht_now_ms(node),
-                         1, ret_left_out);
+    return hti_log_allow_for(&node->full_limits[full.pid % count],
+                             full.pid ^ full.node << 16, ht_now_ms(node), 1,
+                             ret_left_out);
 }
 
 static HTI_AFTER_WAIT void log_timeout(ht_node *node,

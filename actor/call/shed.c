@@ -5,14 +5,16 @@
 #include "actor/call/shed.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "actor/call/cancel.h"
 #include "actor/registry/notes.h"
 #include "base/data/table.h"
 
 /* Further names share the counter of the actors that have none. */
-#define NAMES_MAX     64
-#define LOG_PERIOD_NS UINT64_C(10000000000)
+#define NAMES_MAX         64
+#define LOG_PERIOD_NS     UINT64_C(10000000000)
+#define LOG_PERIOD_NS_MAX (HTI_LOG_PAUSE_MS_MAX * UINT64_C(1000000))
 /* An actor counts as overloaded for this long after its last refusal. */
 #define RECENT_MS 60000
 
@@ -22,6 +24,7 @@ struct hti_shed_counter {
     struct hti_shed_counter *next;
     _Atomic uint64_t count;
     uint64_t logged, log_ns; /* the count at the last line; the next is due */
+    uint64_t period_ns;      /* It doubles while the overload lasts. */
     char name[];
 };
 
@@ -253,7 +256,10 @@ void hti_shed_count(ht_actor *a)
     if (c != NULL && now_ns >= c->log_ns) {
         unlogged = c->count - c->logged;
         c->logged = c->count;
-        c->log_ns = now_ns + LOG_PERIOD_NS;
+        c->period_ns = now_ns < c->log_ns + c->period_ns
+                           ? MIN(2 * c->period_ns, LOG_PERIOD_NS_MAX)
+                           : LOG_PERIOD_NS;
+        c->log_ns = now_ns + c->period_ns;
     }
     pthread_mutex_unlock(&node->lock);
     if (unlogged != 0) {

@@ -80,8 +80,9 @@ void hti_rt_log_misfit(ht_node *node,
     if (level < node->log.level) {
         return;
     }
-    if (hti_log_allow(&node->misfits, ht_now_ms(node), MISFIT_LINES_MAX,
-                      &left_out)) {
+    if (hti_log_allow_for(&node->misfits,
+                          hti_log_reason(actor.pid, method, text),
+                          ht_now_ms(node), MISFIT_LINES_MAX, &left_out)) {
         hti_log(&node->log, level, "HT-ERLANG-BADARG",
                 "actor=\"%s\" pid=%llu method=\"%s\" text=\"%s\" left_out=%u",
                 hti_directory_name(node->directory, actor.pid, name),

@@ -43,8 +43,10 @@ static void log_failed(ht_node *node,
 {
     unsigned left_out;
 
-    if (hti_log_allow(&node->failed_limit, ht_now_ms(node), FAILURES_MAX,
-                      &left_out)) {
+    if (hti_log_allow_for(
+            &node->failed_limit,
+            hti_log_reason(hti_log_reason(0, title, NULL), method, text),
+            ht_now_ms(node), FAILURES_MAX, &left_out)) {
         hti_log(&node->log, level, "HT-ACTOR-FAILED",
                 "actor=\"%s\" pid=%llu text=\"%s\" left_out=%u method=\"%s\"",
                 title, (unsigned long long)pid, text, left_out, method);
@@ -79,6 +81,16 @@ HTI_RARE void hti_log_fatal_error(ht_actor *a, const char *method, ht_err err)
     }
 }
 
+/* Actors with the same code share a reason, or a thousand subscribers would
+ * never grow quiet. */
+static uint64_t reason_of(const ht_actor *a, const char *method, ht_err err)
+{
+    uintptr_t code =
+        (uintptr_t)a->behavior->handle ^ (uintptr_t)a->behavior->service;
+
+    return hti_log_reason(code, method, ht_errname(err));
+}
+
 HTI_RARE void hti_log_refused_cast(ht_actor *a, const ht_msg *msg, ht_err err)
 {
     char title[HTI_NAME_BYTES_MAX + 1], method[64], why[160];
@@ -89,8 +101,9 @@ HTI_RARE void hti_log_refused_cast(ht_actor *a, const ht_msg *msg, ht_err err)
     /* A service has already logged a term that does not fit. */
     if ((has_service ? err == HT_EARGS && hti_is_term(msg->args)
                      : is_of_library(a)) ||
-        !hti_log_allow(&node->refused_limit, ht_now_ms(node), REFUSALS_MAX,
-                       &left_out)) {
+        !hti_log_allow_for(&node->refused_limit,
+                           reason_of(a, msg->variant, err), ht_now_ms(node),
+                           REFUSALS_MAX, &left_out)) {
         return;
     }
     hti_utf8_copy_printable(method, sizeof(method), msg->variant,
@@ -116,8 +129,9 @@ void hti_log_failed_cast(ht_actor *a,
     unsigned left_out;
 
     if (!is_of_library(a) &&
-        hti_log_allow(&node->failed_casts_limit, ht_now_ms(node), FAILURES_MAX,
-                      &left_out)) {
+        hti_log_allow_for(&node->failed_casts_limit,
+                          reason_of(a, a->served->variant, err),
+                          ht_now_ms(node), FAILURES_MAX, &left_out)) {
         hti_log(&node->log, HT_LOG_WARN, id,
                 "err=%s text=%s pid=%llu method=%s left_out=%u actor=\"%s\"",
                 ht_errname(err), reason, (unsigned long long)a->self_pid,

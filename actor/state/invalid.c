@@ -24,8 +24,9 @@ void ht_log_mistake(ht_node *node, const char *type, const char *problem)
     if (node == NULL) {
         return;
     }
-    if (hti_log_allow(&node->invalid_limit, ht_now_ms(node), LINES_MAX,
-                      &left_out)) {
+    if (hti_log_allow_for(&node->invalid_limit,
+                          hti_log_reason(0, type, problem), ht_now_ms(node),
+                          LINES_MAX, &left_out)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-INVALID",
                 "type=%s why=%s left_out=%u", type, problem, left_out);
     }
@@ -49,7 +50,8 @@ static bool is_new(ht_node *node, uint64_t key)
             return false;
         }
     }
-    return hti_log_allow(&node->invalid_limit, ht_now_ms(node), 1, &left_out);
+    return hti_log_allow_for(&node->invalid_limit, key, ht_now_ms(node), 1,
+                             &left_out);
 }
 
 void ht_log_mistake_once(ht_node *node,

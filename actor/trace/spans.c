@@ -96,8 +96,10 @@ static void log_slow(struct hti_spans *spans, const ht_span *span)
     unsigned left_out;
 
     spans->slow++;
-    if (!hti_log_allow(&spans->log_limit, ht_now_ms(span->node), SLOW_LINES_MAX,
-                       &left_out)) {
+    if (!hti_log_allow_for(
+            &spans->log_limit,
+            hti_log_reason((uint64_t)span->result, span->actor, span->method),
+            ht_now_ms(span->node), SLOW_LINES_MAX, &left_out)) {
         return;
     }
     sodium_bin2hex(id, sizeof id, span->context.trace_id, sizeof id / 2);

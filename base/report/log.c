@@ -8,8 +8,10 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "base/data/table.h"
 #include "base/text/print.h"
 #include "base/text/utf8.h"
 
@@ -225,30 +227,98 @@ void hti_log(const struct hti_log *log,
 
 /* ---- a limit ------------------------------------------------------------ */
 
+uint64_t hti_log_reason(uint64_t number, const char *text, const char *more)
+{
+    number = text != NULL ? hti_hash_alike(text, strlen(text), number) : number;
+    return more != NULL ? hti_hash_alike(more, strlen(more), number) : number;
+}
+
+uint64_t hti_log_reason_of_line(ht_log_level level,
+                                bool any_port,
+                                const char *format,
+                                va_list args)
+{
+    struct line line;
+    size_t kept = 0;
+
+    if (level < HT_LOG_WARN) {
+        return 0;
+    }
+    line = (struct line){.len = 0};
+    hti_print_v(&(struct hti_printer){put, put, &line}, format, args);
+    for (size_t i = 0; i < line.len; i++) {
+        line.text[kept++] = line.text[i];
+        if (any_port && line.text[i] == ':') {
+            size_t digits = strspn(line.text + i + 1, "0123456789");
+
+            i += strchr(" \"", line.text[i + 1 + digits]) != NULL ? digits : 0;
+        }
+    }
+    return hti_hash_alike(line.text, kept, 0);
+}
+
+/* A new reason replaces the one that was seen least recently. */
+static struct hti_log_reason *
+note_reason(struct hti_log_limit *limit, uint64_t hash, uint64_t now_ms)
+{
+    struct hti_log_reason *r = limit->reasons;
+
+    for (size_t i = 1; i < HTI_LOG_REASONS && r->hash != hash; i++) {
+        if (limit->reasons[i].hash == hash ||
+            limit->reasons[i].seen_ms < r->seen_ms) {
+            r = &limit->reasons[i];
+        }
+    }
+    if (r->hash != hash || hash == 0 ||
+        now_ms >= r->seen_ms + HTI_LOG_PAUSE_MS_MAX) {
+        limit->suppressed += r->suppressed;
+        *r = (struct hti_log_reason){.hash = hash};
+    }
+    r->seen_ms = now_ms;
+    return r;
+}
+
+bool hti_log_allow_for(struct hti_log_limit *limit,
+                       uint64_t reason,
+                       uint64_t now_ms,
+                       unsigned burst,
+                       unsigned *ret_suppressed)
+{
+    struct hti_log_reason *r;
+    bool allowed = false;
+
+    hti_spin_lock(&limit->lock);
+    r = note_reason(limit, reason, now_ms);
+    /* Another thread may have begun the period after this one read now_ms. */
+    if (limit->count == 0 ||
+        now_ms >= limit->period_start_ms + HTI_LOG_PERIOD_MS) {
+        limit->period_start_ms = now_ms;
+        limit->count = 0;
+    }
+    if (now_ms < r->due_ms) {
+        r->suppressed++;
+    } else if (limit->count >= burst) {
+        limit->suppressed++;
+    } else {
+        allowed = true;
+        limit->count++;
+        *ret_suppressed = limit->suppressed + r->suppressed;
+        limit->suppressed = r->suppressed = 0;
+    }
+    if (allowed && ++r->lines >= burst) {
+        uint64_t pause_ms = (uint64_t)HTI_LOG_PERIOD_MS
+                            << MIN(r->lines - burst, 16);
+
+        r->due_ms = now_ms + MIN(pause_ms, HTI_LOG_PAUSE_MS_MAX);
+    }
+    hti_spin_unlock(&limit->lock);
+    return allowed;
+}
+
 bool hti_log_allow(struct hti_log_limit *limit,
                    uint64_t now_ms,
                    unsigned burst,
                    unsigned *ret_suppressed)
 {
-    unsigned suppressed = 0;
-    bool allowed;
-
-    hti_spin_lock(&limit->lock);
-    /* Another thread may have begun the period after this one read now_ms. */
-    if (limit->count == 0 ||
-        now_ms >= limit->period_start_ms + HTI_LOG_PERIOD_MS) {
-        suppressed = limit->suppressed;
-        limit->period_start_ms = now_ms;
-        limit->count = 0;
-        limit->suppressed = 0;
-    }
-    allowed = limit->count < burst;
-    if (allowed) {
-        limit->count++;
-        *ret_suppressed = suppressed;
-    } else {
-        limit->suppressed++;
-    }
-    hti_spin_unlock(&limit->lock);
-    return allowed;
+    return hti_log_allow_for(limit, 0, now_ms, burst, ret_suppressed);
 }

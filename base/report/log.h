@@ -65,16 +65,39 @@ const char *hti_quote(char *buf, size_t buf_len, const void *s, size_t len);
  * HTI_LOG_PERIOD_MS.  The first line of a new period says how many were left
  * out.  A limit starts as zeros, and has its own lock, so threads may share it.
  */
-#define HTI_LOG_PERIOD_MS 1000
+#define HTI_LOG_PERIOD_MS    1000
+#define HTI_LOG_PAUSE_MS_MAX 60000
+#define HTI_LOG_REASONS      32
 struct hti_log_limit {
     uint64_t period_start_ms;
     unsigned count;
     unsigned suppressed;
     struct hti_spin lock;
+    struct hti_log_reason {
+        uint64_t hash, seen_ms, due_ms;
+        unsigned lines, suppressed;
+    } reasons[HTI_LOG_REASONS]; /* those that were seen last */
 };
 bool hti_log_allow(struct hti_log_limit *limit,
                    uint64_t now_ms,
                    unsigned burst,
                    unsigned *ret_suppressed);
+/* Works like hti_log_allow(), and also quiets a reason that lasts.  After burst
+ * lines, its pauses double from a period to HTI_LOG_PAUSE_MS_MAX.  It is new
+ * again when it has been absent for that long.  The reason 0 is always new. */
+bool hti_log_allow_for(struct hti_log_limit *limit,
+                       uint64_t reason,
+                       uint64_t now_ms,
+                       unsigned burst,
+                       unsigned *ret_suppressed);
+/* Returns the reason that consists of a number and two texts. */
+uint64_t hti_log_reason(uint64_t number, const char *text, const char *more);
+/* Returns a reason for the whole text of a warning or an error, and otherwise
+ * 0. any_port leaves out the ports, since a client has a new one each time. */
+uint64_t hti_log_reason_of_line(ht_log_level level,
+                                bool any_port,
+                                const char *format,
+                                va_list args)
+    __attribute__((format(printf, 3, 0)));
 
 #endif /* BASE_REPORT_LOG_H */

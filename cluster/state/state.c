@@ -40,9 +40,15 @@ bool hti_cluster_log_limited(struct hti_cluster *c,
                              ...)
 {
     unsigned suppressed = 0;
+    uint64_t reason;
     va_list args;
 
-    if (hti_log_allow(limit, ht_now_ms(c->node), LOG_BURST, &suppressed)) {
+    va_start(args, format);
+    reason =
+        hti_log_reason_of_line(level, limit == &c->log_refused, format, args);
+    va_end(args);
+    if (hti_log_allow_for(limit, reason, ht_now_ms(c->node), LOG_BURST,
+                          &suppressed)) {
         va_start(args, format);
         hti_log_left_out(hti_rt_log(c->node), level, id, suppressed, format,
                          args);

@@ -103,10 +103,15 @@ void hti_server_log_limited(struct hti_server *server,
                             ...)
 {
     unsigned suppressed = 0;
+    uint64_t reason;
     va_list args;
 
-    if (!hti_log_allow(limit, ht_now_ms(server->node), LOG_BURST,
-                       &suppressed)) {
+    va_start(args, format);
+    reason = hti_log_reason_of_line(level, limit == &server->log_handshake,
+                                    format, args);
+    va_end(args);
+    if (!hti_log_allow_for(limit, reason, ht_now_ms(server->node), LOG_BURST,
+                           &suppressed)) {
         return;
     }
     va_start(args, format);

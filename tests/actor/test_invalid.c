@@ -106,4 +106,33 @@ TEST(test_a_repeated_invalid_spec_does_not_flood_the_log)
     host_free(&host);
 }
 
+static ht_err know_nothing(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    return HT_ENOVARIANT;
+}
+
+TEST(test_subscribers_that_ignore_a_topic_log_a_line_a_minute)
+{
+    static const ht_behavior subscriber = {.handle = know_nothing};
+    ht_ref ref;
+
+    start();
+    for (unsigned i = 0; i < 100; i++) {
+        CHECK_OK(ht_spawn(host.node, &(ht_actor_spec){.behavior = &subscriber},
+                          &ref));
+        CHECK_OK(ht_group_join(host.node, NULL, "all", ref));
+    }
+    for (unsigned second = 0; second < 300; second++) {
+        lines = second <= 120 ? 0 : lines;
+        CHECK(ht_group_cast(host.node, NULL, "all", "News", NULL, 0) == 100);
+        host_advance(&host, 1000);
+    }
+    assert_int_equal(lines, 3);
+    CHECK_OK(ht_cast(host.node, ref, "Other", NULL, 0));
+    host_run(&host);
+    assert_int_equal(lines, 4);
+    host_free(&host);
+}
+
 CHECK_MAIN(NULL, NULL)

@@ -332,7 +332,7 @@ TEST(test_slow_calls)
              "trace=%.32s left_out=0",
              ht_trace_format(&spans[0].context, text) + 3);
     assert_string_equal(logged, want);
-    host_advance(&host, 1000);
+    host_advance(&host, HTI_LOG_PAUSE_MS_MAX);
     for (unsigned i = 0; i < 100; i++) {
         cast(plain, "call slow");
     }

@@ -209,4 +209,45 @@ TEST(test_a_full_stderr_stops_nobody)
     (void)close(pipe_[1]);
 }
 
+TEST(test_a_lasting_reason_grows_quiet_and_hides_no_other)
+{
+    struct hti_log_limit limit = {0};
+    unsigned lines = 0, unreported = 0, left_out;
+
+    for (uint64_t ms = 10; ms <= 600000; ms += 10, unreported++) {
+        if (hti_log_allow_for(&limit, 1, ms, 5, &left_out)) {
+            assert_int_equal(left_out + (ms > 10), unreported);
+            unreported = 0;
+            lines += ms > 120000;
+        }
+        CHECK(ms % 2000 != 0 ||
+              hti_log_allow_for(&limit, ms, ms, 5, &left_out));
+    }
+    assert_int_equal(lines, 8);
+    for (unsigned i = 0; i < 6; i++) {
+        CHECK(hti_log_allow_for(&limit, 1, 660000, 5, &left_out) == (i < 5));
+    }
+}
+
+__attribute__((format(printf, 1, 2))) static uint64_t
+reason_of(const char *format, ...)
+{
+    uint64_t reason;
+    va_list args;
+
+    va_start(args, format);
+    reason = hti_log_reason_of_line(HT_LOG_WARN, true, format, args);
+    va_end(args);
+    return reason;
+}
+
+TEST(test_another_port_is_no_new_reason_but_another_host_is)
+{
+    uint64_t first = reason_of("peer=%s err=1", "[::1]:40000");
+
+    CHECK(first == reason_of("peer=%s err=1", "[::1]:40001"));
+    CHECK(first != reason_of("peer=%s err=1", "[::2]:40000"));
+    CHECK(first != reason_of("peer=%s err=2", "[::1]:40000"));
+}
+
 CHECK_MAIN(NULL, NULL)

@@ -48,7 +48,7 @@ TEST(test_an_overloaded_entity_serves_its_capacity)
     start_with_host();
     for (unsigned node = 0; node <= HOST; node++) {
         CHECK(offer(node, like, 5, 10000) > 9000 / WORK_MS);
-        world_run(11000);
+        world_run(31000);
     }
     /* A caller may time out while the refusal is on its way. */
     assert_in_range(world_metric("refused_total"), refused(), refused() + 4);

@@ -93,6 +93,15 @@ class Warnings(Case):
         self.assertEqual(len(logged.output), 21)
         self.assertIn("left_out=3", logged.output[-1])
 
+    async def test_a_lasting_failure_is_logged_once_a_minute(self):
+        limit, counts = hardtack.logs.Limit(), []
+        for now in range(300):
+            with mock.patch("hardtack.logs.monotonic", return_value=now):
+                counts.append(limit.admit("lasting"))
+        self.assertEqual([count for count in counts[120:] if count is not None], [59] * 3)
+        with mock.patch("hardtack.logs.monotonic", return_value=300):
+            self.assertIsNotNone(limit.admit("new"))
+
     async def test_idempotent_needs_tries(self):
         node = await self.node()
         hardtack.arguments.warn_once.cache_clear()

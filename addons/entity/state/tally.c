@@ -5,7 +5,8 @@
 
 #include <stddef.h>
 
-#define PERIOD_MS 10000
+#define PERIOD_MS     10000
+#define PERIOD_MS_MAX 60000
 /* While a node has this many tallies, all further causes of one type and kind
  * share a tally. */
 #define TALLIES_MAX 64
@@ -16,6 +17,7 @@ struct tally {
     const struct hte_type *type;
     const struct hte_tally_kind *kind;
     uint64_t cause;
+    uint32_t period_ms;
     uint64_t count;       /* of the events since the last line */
     max_align_t latest[]; /* the last of those events */
 };
@@ -40,7 +42,11 @@ static void tally_free(struct tally *tally)
 /* A tally without a timer would never be logged, so it is freed. */
 static void begin_period(struct tally *tally)
 {
-    hte_timer_set(tally->type->manager, &tally->timer, PERIOD_MS);
+    tally->period_ms =
+        tally->period_ms != 0
+            ? (uint32_t)hte_min(2 * (uint64_t)tally->period_ms, PERIOD_MS_MAX)
+            : PERIOD_MS;
+    hte_timer_set(tally->type->manager, &tally->timer, tally->period_ms);
     if (tally->timer.id.id == 0) {
         tally_free(tally);
     }

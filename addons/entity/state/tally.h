@@ -3,9 +3,10 @@
  * shard of a node that has gone down.
  *
  * The first event with a certain cause is logged at once.  Further events with
- * that cause are counted, and every 10 seconds one line reports the latest of
- * them and their count.  At the level debug, each of those events also has a
- * line of its own, whose count is 0.
+ * that cause are counted, and after 10 seconds one line reports the latest of
+ * them and their count.  That period doubles up to a minute while the cause
+ * lasts.  At the level debug, each of those events also has a line of its own,
+ * whose count is 0.
  *
  * Thread: the manager's actor. */
 #ifndef HTE_ENTITY_STATE_TALLY_H

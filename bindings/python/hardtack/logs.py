@@ -16,23 +16,34 @@ from . import _native
 
 LEVELS = (logging.NOTSET, logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)  # by ht_log_level
 LINES_MAX = 20  # of one kind in a second
+PAUSE_MAX = 60  # seconds between two lines for a lasting reason
 log = logging.getLogger("hardtack")
 
 
 class Limit:
-    """Limits the rate of one kind of line."""
+    """Limits the rate of one kind of line, and quiets a reason that lasts, as base/report/log.h does."""
 
     def __init__(self) -> None:
-        self._end, self._count = 0.0, 0
+        self._end, self._count, self._left_out = 0.0, 0, 0
+        self._reasons: dict[object, tuple[float, float, int]] = {}  # when it was seen, when it is due, and its lines
 
-    def admit(self) -> int | None:
-        """Returns None if this line must be left out, and otherwise how many were left out before it."""
-        left_out = 0
+    def admit(self, reason: object = None) -> int | None:
+        """Returns None if this line must be left out, and otherwise how many were left out before it.
+
+        Each reason is kept, so it must be one of a few, such as a place in the code.
+        """
         if (now := monotonic()) >= self._end:
-            left_out = max(0, self._count - LINES_MAX)
             self._end, self._count = now + 1, 0
-        self._count += 1
-        return left_out if self._count <= LINES_MAX else None
+        seen, due, lines = self._reasons.get(reason, (now, now, 0))
+        lines = lines if now < seen + PAUSE_MAX else 0
+        if now < due or self._count >= LINES_MAX:
+            self._reasons[reason] = now, due, lines
+            self._left_out += 1
+            return None
+        pause = min(2 ** min(lines + 1 - LINES_MAX, 16), PAUSE_MAX) if lines + 1 >= LINES_MAX else 0
+        self._reasons[reason] = now, now + pause, lines + 1
+        left_out, self._left_out, self._count = self._left_out, 0, self._count + 1
+        return left_out
 
 
 class _Reader:
