@@ -10,6 +10,11 @@ import hardtack
 WORK_S = 0.15
 
 
+def report(word, value):
+    """All processes append to one file, so a line must be one write."""
+    os.write(sys.stdout.fileno(), f"{word} {value}\n".encode())
+
+
 class Worker(hardtack.Actor):
     concurrency = 64
 
@@ -20,7 +25,7 @@ class Worker(hardtack.Actor):
     @hardtack.cast
     async def note(self, number: int) -> None:
         await asyncio.sleep(WORK_S)
-        os.write(sys.stdout.fileno(), f"handled {number}\n".encode())
+        report("handled", number)
 
 
 async def serve(name, port, advertise, *peers):
@@ -35,10 +40,10 @@ async def send(client, number):
     workers = client.group("workers", Worker, timeout=60)
     try:
         await workers.note(number)
-        print("cast", number, flush=True)
-        print("answered", await workers.run(), flush=True)
+        report("cast", number)
+        report("answered", await workers.run())
     except hardtack.Error as error:
-        print("failed", repr(error), flush=True)
+        report("failed", repr(error))
 
 
 async def use(address):
