@@ -31,6 +31,7 @@ enum {
     MESSAGE_FROM = HTI_PB_KEY(1000, HTI_PB_VARINT),
     MESSAGE_TO_NAME = HTI_PB_KEY(1001, HTI_PB_LEN),
     MESSAGE_TRACE = HTI_PB_KEY(1010, HTI_PB_LEN),
+    MESSAGE_RESTRICTION = HTI_PB_KEY(1018, HTI_PB_VARINT),
 
     CAST_VARIANT = HTI_PB_KEY(3, HTI_PB_LEN),
     CAST_TO_MANY = HTI_PB_KEY(1002, HTI_PB_LEN),
@@ -122,8 +123,11 @@ static inline bool message_field(struct hti_pb_in *in,
         return take_string(in, &ret->to_name);
     case MESSAGE_TRACE:
         return hti_pb_len(in, &ret->trace);
+    case MESSAGE_RESTRICTION:
+        return take_uint32(in, &ret->restriction);
     default:
         return key >> 3 != MESSAGE_TRACE >> 3 &&
+               key >> 3 != MESSAGE_RESTRICTION >> 3 &&
                skip_unknown(in, key, known, true, MESSAGE_DEPTH);
     }
 }
@@ -484,7 +488,8 @@ message_size(const struct hti_wire_cast *m)
            optional_size(MESSAGE_METADATA, m->metadata) +
            uint_size(MESSAGE_FROM, m->from) +
            optional_size(MESSAGE_TO_NAME, m->to_name) +
-           bytes_size(MESSAGE_TRACE, m->trace);
+           bytes_size(MESSAGE_TRACE, m->trace) +
+           uint_size(MESSAGE_RESTRICTION, m->restriction);
 }
 
 static inline uint8_t *put_head(uint8_t *p, const struct hti_wire_cast *m)
@@ -526,6 +531,7 @@ encode_cast(const struct hti_wire_cast *cast,
     p = put_bytes(p, CAST_TO_MANY, cast->to_many);
     p = put_bytes(p, CAST_TO_LISTS, cast->to_lists);
     p = put_bytes(p, MESSAGE_TRACE, cast->trace);
+    p = put_uint(p, MESSAGE_RESTRICTION, cast->restriction);
     end(frame, p);
     return frame;
 }
@@ -587,6 +593,7 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
     p = put_bytes(p, MESSAGE_TRACE, call->m.trace);
     p = put_uint(p, CALL_DEMAND, call->demand);
     p = put_uint(p, CALL_FORWARDS, call->forwards);
+    p = put_uint(p, MESSAGE_RESTRICTION, call->m.restriction);
     end(frame, p);
     return frame;
 }

@@ -62,6 +62,7 @@ struct hti_wire_cast {
     ht_bytes to_many;  /* only in a Cast: pids, little-endian */
     ht_bytes to_lists; /* only in a Cast: see cluster/route/lists.h */
     ht_bytes trace;
+    uint32_t restriction;
 };
 
 struct hti_wire_call {

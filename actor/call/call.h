@@ -114,6 +114,18 @@ hti_answer_take(ht_actor *actor, ht_call call, struct hti_msg_call *ret_call);
 /* Whether struct ht_reply lists it as an error of the callee. */
 bool hti_is_callee_error(ht_err code);
 
+/* Returns the HT_RESTRICT_* bits of a call, with those of its link. */
+static inline uint8_t hti_origin_restriction(const ht_node *node,
+                                             const struct hti_origin *origin)
+{
+    uint8_t bits = origin->restriction;
+
+    if (origin->node != 0 && node->remote->restriction != NULL) {
+        bits |= node->remote->restriction(origin);
+    }
+    return bits;
+}
+
 /* Run the handler, whose calls inherit the deadline of call. */
 static inline ht_err
 hti_handle(ht_actor *actor, const ht_msg *msg, ht_call call)

@@ -112,6 +112,7 @@ void hti_attachment_leave(struct hti_attachment *at)
     hti_attachment_refresh(at, a);
     at->outer.trace = trace;
     at->outer.user = hti_thread.user;
+    at->outer.restriction = hti_thread.restriction;
     hti_thread = at->outer;
     at->is_inside = false;
     if (atomic_load(&a->control) != 0 || hti_inbox_has_new(a)) {

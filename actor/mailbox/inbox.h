@@ -30,6 +30,7 @@
 
 struct hti_attachment;
 struct hti_filter;
+struct hti_kept_user;
 struct hti_overload;
 struct hti_timer;
 struct hti_wait;
@@ -82,6 +83,13 @@ enum hti_inbox_list {
  * the caller had given up.  The handler's calls still inherit due_ns. */
 #define HTI_SERVING_CLOSED UINT32_MAX
 
+/* Which message gives a callback its user. */
+enum hti_user_source {
+    HTI_USER_OF_OWN,
+    HTI_USER_OF_RECEIVED,
+    HTI_USER_OF_NONE
+};
+
 struct hti_inbox {
     /* With HT_DROP_OLDEST it guards the lists and the tail of the mailbox. */
     struct hti_spin lock;
@@ -121,6 +129,10 @@ struct hti_inbox {
     struct hti_fiber *fiber; /* NULL: it runs on the thread's stack */
     ht_msg *received;        /* by ht_receive() */
     uint64_t due_ns;         /* see HTI_SERVING_CLOSED */
+    /* These three are for send/user.c. */
+    ht_call own_call; /* that the latest handler of a call has got */
+    struct hti_kept_user *kept_users;
+    enum hti_user_source user_source;
     /* The result of the latest wait, and in the end that of the callback. */
     ht_err result;
     bool cancelled; /* one of its waits was cancelled */

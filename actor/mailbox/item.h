@@ -13,7 +13,7 @@
 
 #include "actor/state/state.h"
 
-enum hti_item_kind {
+enum __attribute__((packed)) hti_item_kind {
     HTI_ITEM_MESSAGE = 0, /* struct ht_msg: a cast or a call */
     HTI_ITEM_REPLY,  /* struct hti_flight: a call of this actor has ended */
     HTI_ITEM_SIGNAL, /* struct hti_relation: down, exit or writable */
@@ -29,7 +29,8 @@ struct hti_item {
     struct hti_mpsc_node node;
     uint64_t pid; /* the actor that it is for; set by the push */
     enum hti_item_kind kind;
-    bool timed : 1; /* a message is of ht_send_after() */
+    uint8_t restriction; /* ht_msg_restriction() of a message */
+    bool timed : 1;      /* a message is of ht_send_after() */
     bool named : 1; /* a message has an entity's name after the variant's NUL */
     bool opened;    /* a message is of hti_msg_copy_open() */
     bool traced;    /* a message has an ht_trace before its variant */

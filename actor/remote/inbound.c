@@ -152,6 +152,7 @@ static ht_err deliver_once(ht_node *node,
     if (msg == NULL) {
         return HT_ENOMEM;
     }
+    msg->item.restriction |= rights->restriction;
     err = put(a, pid, view, msg);
     if (err != HT_OK) {
         ht_msg_free(msg);
@@ -270,6 +271,7 @@ void hti_rt_deliver_casts(ht_node *node,
     struct sharing s = {.fullest = 0};
     ht_err made = hti_msg_model(view, source_of(from, view), &s.model), err;
 
+    s.model.item.restriction |= rights->restriction;
     for (size_t i = 0; i < pids.len / 8; i++) {
         view->to = hti_get_le((const uint8_t *)pids.data + 8 * i, 8);
         if (view->to == 0) {

@@ -52,7 +52,7 @@ static void sign(ht_node *node,
     view->from = 0;
     if (how != NULL && how->take == NULL) {
         origin->caller = how->from;
-        origin->demand = how->demand;
+        origin->demand = HTI_DEMAND(how->demand);
         origin->forwards = how->forwards & HTI_FORWARDS_MASK;
         origin->relayed = how->relayed;
         origin->term = how->term;
@@ -65,6 +65,9 @@ static void sign(ht_node *node,
     } else {
         origin->caller = hti_sender(node);
         view->from = origin->caller.pid;
+    }
+    if (HTI_SELDOM(view->restriction != 0)) {
+        origin->restriction = view->restriction & HTI_RESTRICTION_MASK;
     }
     view->demand = origin->demand;
     view->forwards = origin->forwards;

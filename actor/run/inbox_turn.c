@@ -23,6 +23,7 @@
 #include "actor/send/failure.h"
 #include "actor/send/message.h"
 #include "actor/send/pause.h"
+#include "actor/send/user.h"
 #include "actor/trace/trace.h"
 
 /* ---- one callback ------------------------------------------------------- */
@@ -102,6 +103,9 @@ static inline bool after_switch(struct hti_inbox *in)
         in->received = NULL;
     }
     hti_inbox_forget_event(in);
+    if (in->user_source != HTI_USER_OF_OWN || in->kept_users != NULL) {
+        hti_user_forget(in);
+    }
     return true;
 }
 

@@ -200,7 +200,9 @@ static ht_err deliver(ht_actor *self,
                       ht_bytes user)
 {
     struct delivery d = {
-        .msg = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
+        .msg = {.item = {.pid = msg->tag,
+                         .kind = HTI_ITEM_LETTER,
+                         .restriction = queued->origin.restriction},
                 .from = msg->from,
                 .variant = msg->variant,
                 .args = msg->args,
@@ -245,7 +247,8 @@ static ht_err deliver(ht_actor *self,
     return HT_OK;
 }
 
-/* The message takes the thread's user, or the handler would send for it. */
+/* The message takes the thread's user and restriction, or the handler would
+ * send with them. */
 ht_err ht_layer_handle_queued(ht_actor *self,
                               const ht_layer_msg *msg,
                               uint64_t deadline_ms,
@@ -265,6 +268,8 @@ ht_err ht_layer_handle_queued(ht_actor *self,
         }
     }
     hti_thread.user = (ht_bytes){0};
+    queued.origin.restriction = hti_thread.restriction & HTI_RESTRICTION_MASK;
+    hti_thread.restriction = 0;
     err = deliver(self, msg, &queued, user);
     if (!hti_is_vouching(user)) {
         free((void *)(uintptr_t)user.data);

@@ -16,6 +16,7 @@
 #include "actor/run/turn.h"
 #include "actor/run/wait.h"
 #include "actor/send/message.h"
+#include "actor/send/user.h"
 
 /* ---- messages ----------------------------------------------------------- */
 
@@ -42,6 +43,7 @@ open_message(ht_actor *a, struct hti_inbox *in, ht_call *ret_call)
     }
     hti_answer_keep(a, *ret_call);
     a->serving = (uint32_t)ret_call->id;
+    hti_user_follow(a);
     return true;
 }
 

@@ -10,6 +10,7 @@
 #include "actor/call/shed.h"
 #include "actor/event/drops.h"
 #include "actor/event/enter.h"
+#include "actor/mailbox/inbox.h"
 #include "actor/registry/find.h"
 #include "actor/send/failure.h"
 #include "actor/send/put.h"
@@ -78,6 +79,7 @@ ht_err hti_view_of(ht_ref to,
     ret_view->variant = (ht_bytes){variant, len};
     ret_view->args = (ht_bytes){args, args_len};
     ret_view->metadata = hti_thread.user;
+    ret_view->restriction = hti_thread.restriction;
     ret_view->to_name = (ht_bytes){0};
     ret_view->node = to.node;
     ret_view->to = to.pid;
@@ -144,6 +146,7 @@ describe(ht_msg *msg, const struct hti_view *view, ht_ref from)
 {
     begin(msg, view->variant.len, view->args);
     msg->item.general = true;
+    msg->item.restriction = view->restriction;
     msg->bytes += (uint32_t)view->metadata.len;
     msg->via = view->via;
     msg->from = from;
@@ -286,7 +289,8 @@ ht_err ht_cast(ht_node *node,
 {
     if (node == NULL || !hti_is_local(node, to) || hti_may_be_dead(node) ||
         hti_trace_current() != NULL || hti_thread.user.len != 0 ||
-        variant == NULL || args_len > HTI_SMALL_MAX) {
+        hti_thread.restriction != 0 || variant == NULL ||
+        args_len > HTI_SMALL_MAX) {
         return cast_by_view(node, to, variant, args, args_len);
     }
     if (HTI_SELDOM(args == NULL)) {
@@ -329,6 +333,7 @@ ht_msg *hti_msg_copy_open(const ht_msg *msg, ht_call call)
         .variant = {msg->variant, strlen(msg->variant)},
         .args = msg->args,
         .trace = hti_trace_current(),
+        .restriction = msg->item.restriction,
         .metadata = msg->metadata};
     ht_msg *copy = hti_msg_build(&view, msg->from, msg->call);
 
@@ -518,9 +523,13 @@ bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
 
 static inline ht_err run_call(ht_actor *a, const ht_msg *msg, ht_call call)
 {
-    ht_err err =
-        a->behavior->handle != NULL ? hti_handle(a, msg, call) : HT_ENOVARIANT;
+    ht_err err;
 
+    if (HTI_SELDOM(a->has_inbox)) {
+        hti_inbox_of(a)->own_call = call;
+    }
+    err =
+        a->behavior->handle != NULL ? hti_handle(a, msg, call) : HT_ENOVARIANT;
     return hti_msg_handled(a, msg, call, err);
 }
 

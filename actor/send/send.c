@@ -68,6 +68,7 @@ ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
     view = (struct hti_view){.variant = {m->variant, strlen(m->variant)},
                              .args = m->args,
                              .metadata = m->metadata,
+                             .restriction = m->item.restriction,
                              .trace = hti_msg_trace(m),
                              .node = to.node,
                              .to = to.pid};

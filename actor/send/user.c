@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* user.c - attaches the user of a gateway's client to messages, and tells a
  * handler the user of its message.  It does the same with a sender's word that
- * it vouches for a message.  base/text/user_mark.h has the format. */
+ * it vouches for a message, and with its restriction.
+ * base/text/user_mark.h has the format of the first two. */
+#include "actor/send/user.h"
+
 #include <hardtack/layer.h>
 #include <stdlib.h>
 
-#include "actor/mailbox/item.h"
+#include "actor/call/call.h"
+#include "actor/event/attachment.h"
+#include "actor/event/enter.h"
 #include "actor/state/thread.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
 #include "base/text/user_mark.h"
 
 static void free_user(void)
@@ -43,18 +50,134 @@ void ht_send_vouched(bool on)
     hti_thread.user = on ? hti_vouching() : (ht_bytes){0};
 }
 
-static ht_bytes metadata_of(const ht_actor *self)
+/* ---- restrictions ------------------------------------------------------- */
+
+void ht_send_restricted(unsigned restriction)
 {
-    return hti_is_current(self) && self->served != NULL ? self->served->metadata
-                                                        : (ht_bytes){0};
+    hti_thread.restriction = restriction & HTI_RESTRICTION_MASK;
+}
+
+unsigned ht_msg_restriction(const ht_msg *msg)
+{
+    return msg->item.restriction;
+}
+
+/* A forward does not say which cast it passes on.  So if that could be the
+ * handler's own or a received one, it gets the restrictions of both. */
+uint8_t hti_cast_restriction(const ht_actor *a)
+{
+    const ht_msg *received = a->has_inbox ? hti_inbox_of(a)->received : NULL;
+    uint8_t bits = received != NULL ? received->item.restriction : 0;
+
+    if (a->served != NULL && (received == NULL || a->served->call == NULL)) {
+        bits |= a->served->item.restriction;
+    }
+    return bits;
+}
+
+/* ---- the user of a callback --------------------------------------------- */
+
+/* The copy of a received message's user, which outlasts the next receive. */
+struct hti_kept_user {
+    UT_hash_handle hh;
+    char name[];
+};
+
+static const char *user_of(const ht_msg *msg)
+{
+    return msg == NULL || hti_is_vouching(msg->metadata)
+               ? NULL
+               : hti_user_of(msg->metadata);
+}
+
+/* While the handler's own message is unfinished, nobody can tell for which of
+ * the two messages it works.  If their callers differ, it gets no user. */
+void hti_user_follow(const ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    const ht_msg *own = a->served, *received = in->received;
+
+    if (own == NULL ||
+        (own->call != NULL && hti_answer_find(a, in->own_call) == NULL)) {
+        in->user_source = HTI_USER_OF_RECEIVED;
+    } else if (user_of(received) != NULL) {
+        in->user_source = hti_bytes_equal(own->metadata, received->metadata)
+                              ? HTI_USER_OF_OWN
+                              : HTI_USER_OF_NONE;
+    } else if ((received->item.restriction & HT_RESTRICT_TARGETS) != 0) {
+        in->user_source = HTI_USER_OF_NONE;
+    }
+}
+
+void hti_user_forget(struct hti_inbox *in)
+{
+    struct hti_kept_user *kept = in->kept_users, *next;
+
+    in->user_source = HTI_USER_OF_OWN;
+    HASH_CLEAR(hh, in->kept_users);
+    for (; kept != NULL; kept = next) {
+        next = kept->hh.next;
+        free(kept);
+    }
+}
+
+/* Returns NULL without memory. */
+static const char *keep(struct hti_inbox *in, const char *user)
+{
+    size_t size = strlen(user) + 1;
+    struct hti_kept_user *kept;
+
+    HASH_FIND_STR(in->kept_users, user, kept);
+    if (kept == NULL && (kept = malloc(sizeof(*kept) + size)) != NULL) {
+        memcpy(kept->name, user, size);
+        HASH_ADD_STR(in->kept_users, name, kept);
+        if (!hti_in_table(&kept->hh)) {
+            free(kept);
+            return NULL;
+        }
+    }
+    return kept != NULL ? kept->name : NULL;
+}
+
+static const ht_msg *message_of_thread(const ht_actor *self)
+{
+    HTI_ENTER(self);
+
+    return self != NULL ? hti_inbox_of(self)->received : NULL;
+}
+
+/* Returns the message whose user and vouching hold, or NULL. */
+static const ht_msg *current_message(const ht_actor *self)
+{
+    const struct hti_inbox *in;
+
+    if (!hti_is_current(self)) {
+        return *hti_attachment_place_of(self) != NULL ? message_of_thread(self)
+                                                      : NULL;
+    }
+    in = self->has_inbox ? hti_inbox_of(self) : NULL;
+    /* A received message that ht_serve() handles has its own user. */
+    if (in == NULL || in->user_source == HTI_USER_OF_OWN ||
+        self->served == in->received) {
+        return self->served;
+    }
+    return in->user_source == HTI_USER_OF_RECEIVED ? in->received : NULL;
 }
 
 const char *ht_current_user(const ht_actor *self)
 {
-    return ht_is_vouched(self) ? NULL : hti_user_of(metadata_of(self));
+    const ht_msg *msg = current_message(self);
+    const char *user = user_of(msg);
+
+    return user != NULL && hti_is_current(self) && msg != self->served &&
+                   hti_inbox_of(self)->attachment == NULL
+               ? keep(hti_inbox_of(self), user)
+               : user;
 }
 
 bool ht_is_vouched(const ht_actor *self)
 {
-    return hti_is_vouching(metadata_of(self));
+    const ht_msg *msg = current_message(self);
+
+    return msg != NULL && hti_is_vouching(msg->metadata);
 }

@@ -62,8 +62,9 @@ struct hti_thread {
     uint64_t began_ns;  /* when the slice began, if it is timed */
     ht_trace trace;     /* the current trace: see trace/trace.h */
     const struct hti_job_owner *job_for; /* NULL unless a job runs here */
-    uint32_t sender; /* of ht_send_as() outside a callback, or 0 */
-    ht_bytes user;   /* the metadata of ht_send_for_user(), which it owns */
+    uint32_t sender;     /* of ht_send_as() outside a callback, or 0 */
+    uint8_t restriction; /* of ht_send_restricted() */
+    ht_bytes user;       /* the metadata of ht_send_for_user(), which it owns */
 };
 extern _Thread_local struct hti_thread hti_thread;
 

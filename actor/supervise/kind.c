@@ -317,15 +317,14 @@ static void hold(ht_actor *self, struct child *child, ht_call call)
     (void)answer(self, call, HT_OK, child->actor->self_pid, "");
 }
 
-/* The rights of the caller of a relayed call are not known. */
+/* A subprocess of an older release relays a call without its restriction. */
 static bool is_restricted(ht_actor *self, ht_call call)
 {
-    const struct hti_remote_ops *remote = self->node->remote;
     struct hti_origin origin;
 
     return hti_rt_call_origin(self, call, &origin) != HT_OK || origin.relayed ||
-           (origin.node != 0 && remote->is_restricted != NULL &&
-            remote->is_restricted(&origin));
+           (hti_origin_restriction(self->node, &origin) &
+            HT_RESTRICT_TARGETS) != 0;
 }
 
 /* Returns whether a guest (registry/guests.h) may have the name, and refuses

@@ -79,6 +79,7 @@ static inline bool hti_run_takes(struct hti_run *run,
     const struct hti_wire_cast *first = &run->first;
 
     if (cast->to != first->to || cast->from != first->from ||
+        cast->restriction != first->restriction ||
         !hti_run_same(cast->variant, first->variant) ||
         !hti_run_same_optional(cast->to_name, first->to_name) ||
         !hti_run_same_optional(cast->metadata, first->metadata)) {

@@ -33,6 +33,7 @@ static void view_of(struct hti_link *link,
     ret->owner = owner;
     ret->above = hti_flow_above(link);
     ret->via = 0;
+    ret->restriction = m->restriction & HTI_RESTRICTION_MASK;
     ret->trace = m->trace.len > 0 && link->hardtack
                      ? hti_trace_decode(m->trace, trace_room)
                      : NULL;
@@ -192,7 +193,8 @@ static void on_call(struct hti_link *link,
                     struct hti_buf *owner)
 {
     const struct hti_remote_ops *ops = &hti_cluster_remote_ops;
-    struct hti_origin origin = {.demand = link->hardtack ? m->demand : 0};
+    struct hti_origin origin = {.restriction =
+                                    m->m.restriction & HTI_RESTRICTION_MASK};
     struct hti_view view;
     ht_trace trace;
     ht_err err;
@@ -206,6 +208,9 @@ static void on_call(struct hti_link *link,
     origin.forwards =
         (m->forwards < HT_FORWARDS_MAX ? m->forwards : HT_FORWARDS_MAX) &
         HTI_FORWARDS_MASK;
+    if (m->demand != 0 && link->hardtack) {
+        origin.demand = HTI_DEMAND(m->demand);
+    }
     origin.endless = !m->has_timeout;
     err = hti_rt_deliver_call(link->cluster->node, &origin, &link->rights,
                               &view, timeout_of(m));

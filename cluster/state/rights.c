@@ -240,13 +240,17 @@ static bool may_administer(ht_node *node,
     struct hti_link *link;
     void *arg;
     const struct hti_subprocess_ops *subprocess = hti_rt_subprocess(node, &arg);
+    bool is_denied = (origin->restriction & HT_RESTRICT_ADMIN) != 0;
 
     if (origin->node == 0) {
-        /* These may come from anybody. */
-        return !hti_is_of_layer(origin) && !origin->relayed;
+        /* The last two may come from anybody, by way of an older release. */
+        return !is_denied && !hti_is_of_layer(origin) && !origin->relayed;
     }
     if (subprocess != NULL) {
         return subprocess->may_administer(arg, origin, what);
+    }
+    if (is_denied) {
+        return false; /* The peer has only passed the call on. */
     }
     link = origin->link;
     if (!hti_rt_may(node, &link->rights, HTI_ADMIN, &target, what)) {

@@ -749,8 +749,11 @@ HT_API ht_err ht_reply_error(ht_actor *self,
  * this node.  That right belongs to local actors, to clients of the
  * administration socket, to nodes that have the cluster's cookie (its shared
  * secret), and to nodes to which an [allow] section of the configuration file
- * grants it.  The result is false for a call that a local actor has relayed on
- * behalf of another sender, and for a call that was delivered to an entity.
+ * grants it.  A web client has it if it may send everything to hardtack.admin.
+ *
+ * A forwarded call has the right only if its first caller has it too.  The
+ * result is false for a call that a local actor has relayed on behalf of
+ * another sender, and for a call that was delivered to an entity.
  * The parameter `what` describes the requested action for the log.
  */
 HT_API bool ht_may_administer(ht_actor *self, ht_call call, const char *what);
@@ -846,6 +849,13 @@ HT_API ht_ref ht_msg_from(const ht_msg *msg);
  * Returns NULL if the client has no token, if the message does not come from a
  * gateway, and outside of a handler of self.  The messages that a handler sends
  * have no user, and neither have the posts of an entity.
+ *
+ * After a receive (wait.h), the user is that of the received message.  But if
+ * the handler's own message is a cast, or a call that was still open at that
+ * receive, the handler may still be working for its own user.  Then a message
+ * without a user from an unrestricted sender changes nothing, and any other
+ * message gives NULL unless it has the same user.  On an attached thread, the
+ * string is valid until the next receive.
  */
 HT_API const char *ht_current_user(const ht_actor *self);
 

@@ -175,6 +175,24 @@ HT_API bool ht_is_vouched(const ht_actor *self);
 #define HT_RESTRICT_TARGETS 2u /* Access rules limit what it may reach. */
 #define HT_RESTRICT_RECORDS 4u /* It may not use the records of entities. */
 #define HT_RESTRICT_USER    8u /* It may not name a user. */
+/**
+ * Returns the restriction of the message's first sender, together with those of
+ * the nodes that have passed it on.
+ */
+HT_API unsigned ht_msg_restriction(const ht_msg *msg);
+/**
+ * Gives a restriction to the calls and casts that this thread sends from now
+ * on, or to its next ht_layer_handle().  End that with 0 before the callback
+ * returns or waits.  ht_forward() passes a restriction on by itself.
+ */
+HT_API void ht_send_restricted(unsigned restriction);
+/**
+ * Works like ht_msg_restriction() for a request to the store whose members have
+ * the name `member`.  It adds HT_RESTRICT_RECORDS for a node that may host
+ * entities only in another store.
+ */
+HT_API unsigned
+ht_msg_store_restriction(ht_node *node, const ht_msg *msg, const char *member);
 
 /* ---- letters ------------------------------------------------------------ */
 

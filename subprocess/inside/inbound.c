@@ -28,8 +28,7 @@ static ht_err deliver_call(struct hti_uplink *uplink,
     /* The end of a caller must not cancel the call that its terminate made. */
     origin.tag = origin.lasting ? 0 : r->tag;
     *call = (struct hti_passed_call){
-        uplink, r->id, uplink->downs[origin.node % HTI_HANDLES_MAX],
-        (r->flags & HTI_AS_RESTRICTED) != 0};
+        uplink, r->id, uplink->downs[origin.node % HTI_HANDLES_MAX]};
     err = hti_rt_deliver_call(uplink->node, &origin, &uplink->rights, view,
                               r->number);
     if (err != HT_OK) {

@@ -181,6 +181,7 @@ static ht_err send_message(struct hti_uplink *uplink,
     hti_uplink_expose(uplink, view->from);
     record->pid = view->from;
     record->to.node = hti_handle_up(uplink, node);
+    record->flags |= HTI_AS_RESTRICTION(view->restriction);
     record->text = view->variant;
     record->data = view->args;
     record->metadata = hti_uplink_metadata(uplink, view->metadata);
@@ -315,13 +316,6 @@ static bool is_gone(const struct hti_origin *origin)
     return call->downs != call->uplink->downs[origin->node % HTI_HANDLES_MAX];
 }
 
-static bool is_restricted(const struct hti_origin *origin)
-{
-    const struct hti_passed_call *call = origin->link;
-
-    return call->is_restricted;
-}
-
 /* The end of an actor needs no signals, because its stand-in ends too. */
 static ht_err on_signal(void *arg, uint64_t node, const struct hti_signal *s)
 {
@@ -423,7 +417,6 @@ const struct hti_remote_ops hti_uplink_remote_ops = {
     .reply_more = on_reply_more,
     .each_node = hti_uplink_each_node,
     .is_gone = is_gone,
-    .is_restricted = is_restricted,
     .find_node = hti_uplink_find_node,
     .name_node = hti_uplink_name_node,
     .node_state = hti_uplink_node_state,

@@ -353,6 +353,7 @@ static ht_err give_back(ht_actor *self, const ht_msg *msg, ht_call call)
 
     if (call.id == 0 || passed != NULL) {
         HTI_CARRY_SEND(&uplink->wire, HTI_CARRY_RETURN,
+                       .flags = HTI_AS_RESTRICTION(msg->item.restriction),
                        .from = hti_ref_up(uplink, msg->from),
                        .to = ht_self(self),
                        .id = passed != NULL ? passed->id : 0,

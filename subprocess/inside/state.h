@@ -56,7 +56,6 @@ struct hti_passed_call {
     struct hti_uplink *uplink;
     uint64_t id;
     uint32_t downs; /* of its node, when it arrived */
-    bool is_restricted;
 };
 
 /* Returns the parent's handle of a node. */

@@ -148,14 +148,15 @@ static ht_err pass_call(struct hti_relay *relay,
 {
     ht_node *node = relay->node;
     struct hti_open_call *call = add(relay, made);
+    uint8_t restriction = hti_origin_restriction(node, &made->origin);
     ht_err err;
 
     if (call == NULL) {
         return HT_EOVERLOAD;
     }
     describe_call(record, &made->origin);
-    if (made->origin.node != 0 && node->remote->is_restricted != NULL &&
-        node->remote->is_restricted(&made->origin)) {
+    record->flags |= HTI_AS_RESTRICTION(restriction);
+    if ((restriction & HT_RESTRICT_TARGETS) != 0) {
         record->flags |= HTI_AS_RESTRICTED;
     }
     record->id = id_of(relay, call);
@@ -189,6 +190,7 @@ ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg)
     record.metadata = hti_metadata_for(msg->metadata, relay->level > 0,
                                        relay->level >= HTI_LEVEL_OF_VOUCHING);
     if (msg->call == NULL) {
+        record.flags = HTI_AS_RESTRICTION(msg->item.restriction);
         err = hti_wire_send(&relay->wire, &record);
     } else {
         pthread_mutex_lock(&relay->calls_lock);

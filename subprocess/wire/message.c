@@ -11,6 +11,14 @@
 
 #define DESCRIPTION_BYTES_MAX ((size_t)16 << 20)
 
+static uint8_t restriction_of(const struct hti_record *record)
+{
+    unsigned bits = record->flags / HTI_AS_RESTRICTION(1);
+
+    bits |= (record->flags & HTI_AS_RESTRICTED) != 0 ? HT_RESTRICT_TARGETS : 0;
+    return bits & HTI_RESTRICTION_MASK;
+}
+
 struct hti_view hti_record_view(const struct hti_record *record,
                                 ht_trace *trace_room)
 {
@@ -18,6 +26,7 @@ struct hti_view hti_record_view(const struct hti_record *record,
         .variant = {hti_part_text(record->text), record->text.len},
         .args = {hti_part_text(record->data), record->data.len},
         .metadata = record->metadata,
+        .restriction = restriction_of(record),
         .trace = record->trace.len > 0
                      ? hti_trace_decode(record->trace, trace_room)
                      : NULL};
@@ -33,7 +42,8 @@ struct hti_origin hti_record_origin(const struct hti_record *record)
         .forwards =
             (record->code < HT_FORWARDS_MAX ? record->code : HT_FORWARDS_MAX) &
             HTI_FORWARDS_MASK,
-        .demand = record->demand};
+        .restriction = restriction_of(record) & HTI_RESTRICTION_MASK,
+        .demand = HTI_DEMAND(record->demand)};
 }
 
 struct hti_signal hti_record_signal(const struct hti_record *record)

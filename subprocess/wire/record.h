@@ -143,13 +143,16 @@ enum hti_record_kind {
 #define HTI_IS_DROPPING   8u  /* a full mailbox drops messages */
 #define HTI_IS_FAR_CHILD  16u /* its supervisor is outside the process */
 /* The flags of casts and calls; most are those of struct hti_origin. */
-#define HTI_AS_TERM       1u
-#define HTI_AS_RELAYED    2u
-#define HTI_AS_LASTING    4u
-#define HTI_AS_ENDLESS    8u
-#define HTI_TO_MANY       16u
-#define HTI_AS_WAITING    32u /* up: a cast whose sender would have waited */
-#define HTI_AS_RESTRICTED 64u /* down: see hti_remote_ops.is_restricted() */
+#define HTI_AS_TERM    1u
+#define HTI_AS_RELAYED 2u
+#define HTI_AS_LASTING 4u
+#define HTI_AS_ENDLESS 8u
+#define HTI_TO_MANY    16u
+#define HTI_AS_WAITING 32u /* up: a cast whose sender would have waited */
+/* Down: HT_RESTRICT_TARGETS, as releases up to 0.6.0 know it. */
+#define HTI_AS_RESTRICTED 64u
+/* The flags that carry the HT_RESTRICT_* bits of a message. */
+#define HTI_AS_RESTRICTION(bits) ((uint16_t)((bits) << 8))
 /* The flags of a reply that is an error. */
 #define HTI_AFTER_END 1u /* up: its callee has ended */
 #define HTI_REFUSED   2u /* down: the call has reached no mailbox */

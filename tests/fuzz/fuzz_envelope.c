@@ -157,6 +157,7 @@ check_bytes(ht_bytes ours, bool has, const ProtobufCBinaryData *theirs)
         check_bytes((ours)->metadata, (theirs)->has_metadata,                  \
                     &(theirs)->metadata);                                      \
         check_bytes((ours)->trace, (theirs)->has_trace, &(theirs)->trace);     \
+        require((ours)->restriction == (theirs)->restriction);                 \
         require((ours)->from == (theirs)->from);                               \
         check_bytes((ours)->to_name, (theirs)->has_to_name,                    \
                     &(theirs)->to_name);                                       \

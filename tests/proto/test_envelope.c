@@ -51,6 +51,7 @@ static void draw_message(uint64_t *seed, struct hti_wire_cast *m)
     m->variant = draw_bool(seed) ? draw_text(seed) : (ht_bytes){NULL, 0};
     m->metadata = draw_bool(seed) ? draw_bytes(seed) : (ht_bytes){NULL, 0};
     m->from = draw_bool(seed) ? draw_uint(seed) : 0;
+    m->restriction = (uint32_t)draw_uint(seed);
     m->trace = draw_bool(seed) ? draw_bytes(seed) : (ht_bytes){NULL, 0};
     m->to_name = draw_bool(seed) ? draw_text(seed) : (ht_bytes){NULL, 0};
 }
@@ -68,6 +69,8 @@ static void draw_message(uint64_t *seed, struct hti_wire_cast *m)
         (m_)->metadata = pb((from_)->metadata);                                \
         (m_)->has_from = (from_)->from != 0;                                   \
         (m_)->from = (from_)->from;                                            \
+        (m_)->restriction = (from_)->restriction;                              \
+        (m_)->has_restriction = (from_)->restriction != 0;                     \
         (m_)->has_trace = (from_)->trace.len > 0;                              \
         (m_)->trace = pb((from_)->trace);                                      \
         (m_)->has_to_name = (from_)->to_name.data != NULL;                     \
@@ -102,6 +105,7 @@ static void check_message(const struct hti_wire_cast *got,
     check_view(got->what, want->what.data, want->what.len);
     check_view(got->variant, want->variant.data, want->variant.len);
     check_view(got->metadata, want->metadata.data, want->metadata.len);
+    CHECK(got->restriction == want->restriction);
     check_view(got->trace, want->trace.data, want->trace.len);
     check_view(got->to_name, want->to_name.data, want->to_name.len);
     assert_int_equal(got->metadata.data != NULL, want->metadata.data != NULL);

@@ -405,12 +405,15 @@ send_for_user(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
     bool is_valid = identity != NULL && gw_now_s() < identity->token.expires_s;
     ht_err err = ht_send_for_user(is_valid ? identity->token.user : NULL);
 
+    ht_send_restricted(gw_restriction(
+        op->client, op->target.kind == HT_TARGET_NODE ? op->target.node : ""));
     if (err == HT_OK) {
         err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
                   ? call(op, args)
                   : cast(op, args, reason);
     }
     (void)ht_send_for_user(NULL);
+    ht_send_restricted(0);
     return err;
 }
 

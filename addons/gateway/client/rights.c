@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <hardtack/layer.h>
 #include <hardtack/term.h>
 #include <sys/param.h>
 
@@ -195,6 +196,23 @@ bool gw_allows(const struct gw_client *client,
     const struct gw_rights rights = rights_of(client);
 
     return allow(&rights, HTI_SEND, target, method);
+}
+
+unsigned gw_restriction(const struct gw_client *client, const char *node)
+{
+    const struct gw_rights rights = rights_of(client);
+    const struct hti_policy *policy =
+        atomic_load(&client->gateway->rules)->policy;
+    unsigned bits = hti_policy_restriction(policy, &rights.who);
+    bool administers = (bits & HT_RESTRICT_ADMIN) == 0;
+    char admin[GW_TO_MAX + 1];
+
+    if (!administers && node[0] != '\0') {
+        (void)snprintf(admin, sizeof(admin), "%.255s:hardtack.admin", node);
+        administers = hti_may_send_all(policy, &rights.who, admin);
+    }
+    /* Without a user, only this bit tells a client from the program itself. */
+    return !administers ? bits : rights.who.has_token ? 0 : HT_RESTRICT_TARGETS;
 }
 
 bool gw_allows_holder(const struct gw_client *client,

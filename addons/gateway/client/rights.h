@@ -47,6 +47,9 @@ HT_MUSTUSE ht_err gw_may(struct gw_client *client,
 bool gw_allows(const struct gw_client *client,
                const char *target,
                const char *method);
+/* Returns the HT_RESTRICT_* bits of what the client sends.  node is the node
+ * that its target names, or "". */
+unsigned gw_restriction(const struct gw_client *client, const char *node);
 /* Works as gw_allows() for a target global:NAME, and takes it for the holder of
  * that global name even if the name has none at present. */
 bool gw_allows_holder(const struct gw_client *client,

@@ -260,7 +260,9 @@ static ht_err receive(ht_raft *raft, const ht_msg *msg)
         return HT_OK;
     }
     err = hts_core_receive(raft->core, now, node, bytes, &id);
-    if (id != 0) {
+    /* A restricted node is addressed by name, because only then does its link
+     * check that it may get the log. */
+    if (id != 0 && (ht_msg_restriction(msg) & HT_RESTRICT_TARGETS) == 0) {
         remember_peer(raft, id, from);
     }
     return turn_end(raft, now, err);

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* user.h - follows for whom a callback works while it receives messages.
+ *
+ * Thread: the actor's runner. */
+#ifndef HTI_ACTOR_SEND_USER_H
+#define HTI_ACTOR_SEND_USER_H
+
+#include "actor/mailbox/inbox.h"
+
+/* Decides whose user holds, now that the actor has received a message. */
+void hti_user_follow(const ht_actor *actor);
+/* Frees the strings that ht_current_user() has returned to a callback, which
+ * has ended. */
+void hti_user_forget(struct hti_inbox *inbox);
+/* Returns the restriction of a cast that the actor forwards now. */
+uint8_t hti_cast_restriction(const ht_actor *actor);
+
+#endif /* HTI_ACTOR_SEND_USER_H */
