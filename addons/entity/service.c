@@ -54,6 +54,7 @@ static void call_entity(struct hte_manager *manager,
     request.key = call->key;
     request.age_ms = age_ms;
     request.user = user_of_message(manager);
+    request.restriction = caller->restriction;
     caller->wrapped = true;
     (void)hte_pending_new(manager, &request, caller);
 }
@@ -274,6 +275,13 @@ static void do_request(struct hte_manager *manager,
                              "no hub sends such a request");
         return;
     }
+    if ((caller->restriction & HT_RESTRICT_USER) != 0 &&
+        request->user[0] != '\0') {
+        (void)ht_reply_error(
+            manager->self, caller->call, HT_EDENIED,
+            "the access rules do not let the caller's node name a user");
+        return;
+    }
     reply.verdict =
         hte_detour_admits(manager, request)
             ? hte_request_take(manager, request,
@@ -312,7 +320,9 @@ static void do_detour(struct hte_manager *manager,
                       struct hte_caller *caller)
 {
     if (caller->call.id != 0) {
+        ht_send_restricted(caller->restriction);
         hte_detour_call(manager, input, caller->call);
+        ht_send_restricted(0);
     } else if (!ht_ref_is_none(caller->from)) {
         hte_detour_cast(manager, input);
     }
@@ -456,6 +466,7 @@ static ht_err run_request(struct hte_manager *manager,
         return HT_EARGS;
     }
     request->vouched = request->vouched && ht_is_vouched(manager->self);
+    request->restriction |= caller->restriction;
     do_request(manager, request, caller);
     hti_free(request);
     return HT_OK;
@@ -475,6 +486,7 @@ static void to_entity(struct hte_manager *manager,
     request.method = hte_lend(ht_msg_variant(msg));
     request.args = hte_binary(ht_msg_args(msg));
     request.user = user_of_message(manager);
+    request.restriction = caller->restriction;
     request.vouched = ht_is_vouched(manager->self);
     if (is_offer) {
         hte_front_offer(manager, &request, caller);
@@ -541,6 +553,7 @@ ht_err hte_serve(struct hte_manager *manager, const ht_msg *msg, ht_call call)
 {
     struct hte_caller caller = {.call = call,
                                 .from = ht_msg_from(msg),
+                                .restriction = (uint8_t)ht_msg_restriction(msg),
                                 .deadline_ms = ht_msg_deadline_ms(msg)};
 
     if (ht_msg_name(msg) != NULL) {

@@ -32,7 +32,10 @@ static void pass_back(ht_actor *self, const ht_reply *reply, void *arg)
 
     if (reply->err == HT_OK) {
         (void)ht_reply_ok(self, call, reply->data, reply->len);
-    } else if (reply->err == HT_ETOOBIG) {
+    } else if (reply->err == HT_ETOOBIG ||
+               (reply->err == HT_EDENIED && reply->reason[0] != '\0')) {
+        /* A denial without a reason is meant for this node, so another way may
+         * work. */
         (void)ht_reply_error(self, call, reply->err, reply->reason);
     } else {
         give_back(ht_state(self), call, reply->err);

@@ -518,6 +518,7 @@ static ht_err handle(ht_actor *self,
         (void)ht_trace_set(
             (const ht_trace *)(letter->data.data + letter->data.len));
     }
+    ht_send_restricted(letter->call.restriction);
     instance->from_manager = true;
     err = ht_layer_handle_queued(
         self,

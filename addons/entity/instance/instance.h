@@ -85,8 +85,9 @@ struct hte_letter {
             uint32_t shed_ms; /* the timeout for ht_layer_handle_queued() */
             uint32_t timeout_ms, grace_ms; /* as in ht_layer_msg */
             bool cast;
-            bool traced;   /* an ht_trace follows the data */
-            bool has_user; /* a string follows those */
+            bool traced;         /* an ht_trace follows the data */
+            bool has_user;       /* a string follows those */
+            uint8_t restriction; /* of the caller */
         } call;
         struct {
             void (*fn)(ht_actor *self, void *arg);

@@ -105,6 +105,17 @@ static void send_deadline(struct hte_process *process,
     hte_process_send(process, &out);
 }
 
+static void send_restriction(struct hte_process *process, uint8_t restriction)
+{
+    if (process->call_restriction != restriction) {
+        struct hti_bytes out = hte_wire_begin_optional(HTE_WIRE_RESTRICTION);
+
+        process->call_restriction = restriction;
+        hti_put_u64(&out, restriction);
+        hte_process_send(process, &out);
+    }
+}
+
 void hte_isolated_send(struct hte_entity *e, struct hte_letter *letter)
 {
     const struct hte_manager *manager = e->manager;
@@ -118,6 +129,7 @@ void hte_isolated_send(struct hte_entity *e, struct hte_letter *letter)
     if (letter->kind == HTE_CALL) {
         letter->call.from = manager->process_ops->ref_out(manager->node, from);
         send_deadline(e->isolated->process, letter);
+        send_restriction(e->isolated->process, letter->call.restriction);
     }
     if (hte_letter_user(letter) != NULL) {
         out = hte_wire_begin_optional(HTE_WIRE_USER);

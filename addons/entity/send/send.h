@@ -94,6 +94,7 @@ struct hte_process {
     struct hte_ask *asks;       /* by ticket (storage.c) */
     uint64_t call_deadline_ms;  /* these two: the last HTE_WIRE_DEADLINE */
     uint32_t call_shed_ms;
+    uint8_t call_restriction; /* of the last HTE_WIRE_RESTRICTION */
 };
 
 /* The part of a type that exists only if its code runs in a subprocess. */

@@ -492,6 +492,7 @@ static inline void hte_shards_mark(struct hte_type *type)
 struct hte_caller {
     ht_call call;
     /* The answer must be wrapped in a CallReply. */
+    uint8_t restriction; /* ht_msg_restriction() */
     bool wrapped;
     struct hte_post *post;
     ht_ref from;

@@ -50,6 +50,9 @@ static struct hte_letter *call_letter(const Request *message,
     struct hte_letter *letter = hte_letter_new(HTE_CALL, 0, message->method,
                                                (ht_bytes){NULL, len + more});
 
+    if (letter != NULL) {
+        letter->call.restriction = (uint8_t)message->restriction;
+    }
     if (letter != NULL && len > 0) {
         memcpy(letter->data.data, message->args.data, len);
     }

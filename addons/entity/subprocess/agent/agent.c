@@ -62,6 +62,7 @@ struct agent {
     char *user;           /* of the next record's call; NULL: none */
     uint64_t deadline_ms; /* these two: see HTE_WIRE_DEADLINE */
     uint32_t shed_ms;
+    uint8_t restriction; /* of the last HTE_WIRE_RESTRICTION */
 };
 
 static _Noreturn void give_up(ht_node *node)
@@ -135,6 +136,7 @@ static void complete(const struct agent *agent,
     if (letter->kind == HTE_CALL) {
         letter->call.from =
             agent->spec.ops->ref_in(agent->node, letter->call.from);
+        letter->call.restriction = agent->restriction;
         letter->call.cast =
             hte_is_cast(&awake->type->spec, letter->text, letter->call.cast);
     } else if (letter->kind == HTE_KEPT) {
@@ -340,6 +342,9 @@ static ht_err on_record(ht_actor *self, void *letter)
         (void)hti_get_u64(&in);
         agent->deadline_ms = hti_get_u64(&in);
         agent->shed_ms = (uint32_t)hti_get_u64(&in);
+    } else if (kind == HTE_WIRE_RESTRICTION) {
+        (void)hti_get_u64(&in);
+        agent->restriction = (uint8_t)hti_get_u64(&in);
     } else if (kind == HTE_WIRE_WAKE) {
         wake(agent, &in);
     } else if (kind == HTE_WIRE_REQUEST) {

@@ -50,6 +50,8 @@ enum hte_wire_kind {
     /* To the agent: deadline_ms and shed_ms of the letters of all calls from
      * now on, except posts. */
     HTE_WIRE_DEADLINE,
+    /* To the agent: the restriction of the letters of all calls from now on. */
+    HTE_WIRE_RESTRICTION,
 };
 
 /* The functions of hardtack/layer.h that concern processes.  The simulation
