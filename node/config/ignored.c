@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/config/ignored.h"
 
-#include <hardtack/layer.h>
+#include <hardtack/actor.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -114,16 +114,16 @@ bool hti_pattern_can_match(const char *peer)
             (at != peer && at[1] != '\0' && strchr(at + 1, '@') == NULL));
 }
 
-/* The requests between entity managers carry the user in their arguments. */
-static bool evades_denial(const struct hti_policy *policy, const ht_rule *rule)
+/* The author of such rules may have meant the store alone. */
+static bool hosts_implicitly(const struct hti_policy *policy,
+                             const ht_rule *rule)
 {
-    const struct hti_object manager = {.text = HT_ENTITIES, .system = true};
     const struct hti_principal who = {
         .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
         .name = rule->role != NULL ? rule->role : rule->peer};
 
-    return (hti_policy_restriction(policy, &who) & HT_RESTRICT_USER) != 0 &&
-           hti_may(policy, &who, HTI_SEND, &manager, "HtRequest");
+    return hti_may_host(policy, &who, NULL) &&
+           !hti_may_send_all(policy, &who, HT_ENTITIES);
 }
 
 /* Returns false if no name can match both patterns, because they begin or end
@@ -205,9 +205,10 @@ static const char *why_weak(const ht_access *access,
         return "a target NODE@HOST:NAME grants nothing to a node; write NAME "
                "in the rules of the node that has the actor";
     }
-    return evades_denial(policy, rule)
-               ? "deny user does not protect entities from a node that may "
-                 "send HtRequest to " HT_ENTITIES "; allow TYPE/* instead"
+    return hosts_implicitly(policy, rule)
+               ? "these nodes may write to a store, and so may read and change "
+                 "all its entities; add " HTI_DENY_ENTITIES
+                 ", or send " HT_ENTITIES " if they host entities"
                : NULL;
 }
 

@@ -435,24 +435,24 @@ IGNORED(target_with_a_node, "grants nothing")
     CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, &rule, 1}));
 }
 
-IGNORED(deny_user, "does not protect entities")
+static void write_and(const char *target)
 {
     const ht_rule rules[] = {
-        {role.name, .target = "deny user"},
-        {role.name, .target = wrong ? HT_ENTITIES : "cart/*"}};
+        {role.name, .target = "send hardtack.raft.kv method=HtKvWrite"},
+        {role.name, .target = target}};
 
     CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 2}));
 }
 
-IGNORED(deny_user_beside_a_method, "does not protect entities")
+IGNORED(writer_that_is_no_host, "add deny entities")
 {
-    const ht_rule rules[] = {
-        {role.name, .target = "deny user"},
-        {"erlang", .target = "echo"},
-        {role.name, .target = wrong ? "send " HT_ENTITIES " method=HtRequest"
-                                    : "send " HT_ENTITIES " method=HtWho"}};
+    write_and(wrong ? "deny user" : "deny entities");
+}
 
-    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 3}));
+IGNORED(writer_that_is_a_host, "or send " HT_ENTITIES)
+{
+    write_and(wrong ? "send " HT_ENTITIES " method=HtRequest"
+                    : "send " HT_ENTITIES);
 }
 
 static void
@@ -463,11 +463,6 @@ deny_and_allow(const char *denied, const char *peer, const char *target)
 
     use_tls();
     CHECK_OK(ht_node_set_access(start(), &(ht_access){NULL, 0, rules, 2}));
-}
-
-IGNORED(deny_user_for_all, "does not protect entities")
-{
-    deny_and_allow("*", "dev-*@*", wrong ? "send " HT_ENTITIES : "cart/*");
 }
 
 IGNORED(only_deny_user_for_a_peer, "may do nothing")

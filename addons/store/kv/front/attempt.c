@@ -321,8 +321,10 @@ static void send_attempt(struct hts_kv_pending_call *pending)
         ATTEMPT_MS / 3 +
             (pending->source == HTI_KV_FOR_FRONT ? 0 : pending->more_ms);
     if (pending->to[0] != '\0') {
+        ht_send_restricted(pending->restriction);
         err = (pending->way == HTI_KV_BY_FRONT ? call_front : call_member)(
             pending, timeout_ms);
+        ht_send_restricted(0);
     }
     if (err != HT_OK) {
         /* Whatever the reason, nobody has got it. */

@@ -139,7 +139,8 @@ struct hts_kv_pending_call {
     struct hts_kv_front *front;
     enum hts_kv_source source;
     ht_call call;
-    const char *method; /* of the service; NULL for HTI_KV_FOR_FRONT */
+    unsigned restriction; /* of the caller, which the member applies */
+    const char *method;   /* of the service; NULL for HTI_KV_FOR_FRONT */
     /* The store that the latest attempt has asked for.  It never changes in a
      * request of another front, and at most once in one of catch_up.c. */
     StoreId store;

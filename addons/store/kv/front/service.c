@@ -220,6 +220,8 @@ static void serve(struct hts_kv_front *front,
         return;
     }
     to->method = method->name;
+    to->restriction =
+        ht_msg_store_restriction(front->node, msg, front->member_name);
     to->is_awaited = is_awaited(front, method, ht_msg_from(msg));
     if (to->is_awaited && front->awaited++ == 0) {
         ht_set_background(front->self, false);
@@ -255,6 +257,7 @@ static ht_err relay(struct hts_kv_front *front, const ht_msg *msg, ht_call call)
         return HT_OK;
     }
     to->source = HTI_KV_FOR_FRONT;
+    to->restriction = ht_msg_restriction(msg);
     to->store = store;
     to->relays = (store.relays < to->relays ? store.relays : to->relays) - 1;
     to->writes = strcmp(ht_msg_variant(msg), HTI_KV_WRITE) == 0;

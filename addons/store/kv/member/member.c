@@ -6,12 +6,14 @@
 #include "addons/store/kv/member/member.h"
 
 #include <hardtack/args.h>
+#include <hardtack/layer.h>
 #include <hardtack/stop.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/store/kv/member/guard.h"
 #include "addons/store/kv/member/outdated.h"
 #include "addons/store/kv/request/check.h"
 #include "addons/store/kv/request/limits.h"
@@ -39,6 +41,8 @@ struct asked {
     };
     struct hts_kv_booking booking;  /* of a write that was proposed */
     struct hts_kv_decoded *decoded; /* of that write, if it was kept */
+    bool is_guarded;                /* guard.h applies to its caller. */
+    ht_bytes copy; /* of a write that has waited for the member to catch up */
 };
 
 /* ---- answers ------------------------------------------------------------- */
@@ -198,16 +202,49 @@ static bool is_for_callers(const Command *command, struct hti_bytes *answer)
                          "only the leader does this");
 }
 
+static bool do_write(struct asked *asked, ht_bytes bytes);
+
+static void on_caught_up(void *arg, ht_err err)
+{
+    struct asked *asked = arg;
+    bool kept = err == HT_OK
+                    ? do_write(asked, asked->copy)
+                    : refuse_err(asked->member,
+                                 err == HT_ECLOSED ? HT_ENOTLEADER : err);
+
+    if (!kept) {
+        hts_kv_member_answer(asked->member, asked->call);
+        asked_free(asked);
+    }
+}
+
 /* This and the functions below return true if they keep asked, to answer it
  * later. */
+static bool write_when_caught_up(struct asked *asked, ht_bytes bytes)
+{
+    struct hts_kv_member *member = asked->member;
+    void *copy = hti_arena_alloc(asked->arena, bytes.len);
+    ht_err err = HT_ENOMEM;
+
+    if (copy != NULL) {
+        asked->copy =
+            (ht_bytes){memcpy(copy, bytes.data, bytes.len), bytes.len};
+        err = member->log_ops->read(member->log, on_caught_up, asked);
+    }
+    return err == HT_OK || refuse_err(member, err);
+}
+
 static bool do_write(struct asked *asked, ht_bytes bytes)
 {
     struct hts_kv_member *member = asked->member;
+    bool by_state = false;
     ht_err err;
 
     /* Nothing invalid may get into the log. */
     if (!hts_kv_check_command(asked->command, &member->kv->answer) ||
-        !is_for_callers(asked->command, &member->kv->answer)) {
+        !is_for_callers(asked->command, &member->kv->answer) ||
+        (asked->is_guarded &&
+         !hts_kv_guard_command(member->kv, asked->command, &by_state))) {
         return false;
     }
     if (bytes.len > HTI_KV_COMMAND_MAX - 16) {
@@ -217,6 +254,9 @@ static bool do_write(struct asked *asked, ht_bytes bytes)
      * was deleted. */
     if (!member->log_ops->leads(member->log)) {
         return name_leader(member);
+    }
+    if (by_state && asked->copy.data == NULL) {
+        return write_when_caught_up(asked, bytes);
     }
     if (!hts_kv_check_current(member->kv, asked->command) ||
         !hts_kv_room_book(&member->room, member->kv, asked->command,
@@ -239,6 +279,12 @@ static bool do_write(struct asked *asked, ht_bytes bytes)
 
 /* ---- reads --------------------------------------------------------------- */
 
+static void read_now(const struct asked *asked)
+{
+    (asked->is_guarded ? hts_kv_read_guarded : hts_kv_read)(
+        asked->member->kv, hts_kv_member_now(asked->member), asked->ask);
+}
+
 static void on_ready(void *arg, ht_err err)
 {
     struct asked *asked = arg;
@@ -246,7 +292,7 @@ static void on_ready(void *arg, ht_err err)
 
     if (err == HT_OK) {
         member->numbers.reads++;
-        hts_kv_read(member->kv, hts_kv_member_now(member), asked->ask);
+        read_now(asked);
     } else {
         /* A failed read has changed nothing: let the caller ask the new
          * leader. */
@@ -265,7 +311,7 @@ static bool do_read(struct asked *asked)
     if ((ask->what_case == ASK(GET) && ask->get->stale) ||
         (ask->what_case == ASK(RANGE) && ask->range->stale)) {
         member->numbers.stale_reads++;
-        hts_kv_read(member->kv, hts_kv_member_now(member), ask);
+        read_now(asked);
         return false;
     }
     err = member->log_ops->read(member->log, on_ready, asked);
@@ -290,7 +336,7 @@ static bool do_watch(struct asked *asked)
         return hts_kv_refuse(&asked->member->kv->answer, HTI_KV_BAD_REQUEST,
                              "only actors can watch; see Changes");
     }
-    hts_kv_watch(asked->member, asked->ask->watch, ref);
+    hts_kv_watch(asked->member, asked->ask->watch, asked->is_guarded, ref);
     return false;
 }
 
@@ -300,7 +346,8 @@ static bool do_changes(struct asked *asked)
         asked->member->log_ops->leader(asked->member->log)[0] == '\0') {
         return name_leader(asked->member);
     }
-    if (hts_kv_wait(asked->member, asked->ask->changes, asked->call)) {
+    if (hts_kv_wait(asked->member, asked->ask->changes, asked->is_guarded,
+                    asked->call)) {
         asked->call.id = 0; /* the watcher owns the call now */
     }
     return false;
@@ -338,6 +385,8 @@ static bool do_ask(struct asked *asked)
     };
 
     return hts_kv_check_ask(asked->ask, &asked->member->kv->answer) &&
+           (!asked->is_guarded ||
+            hts_kv_guard_ask(asked->member->kv, asked->ask)) &&
            functions[asked->ask->what_case](asked);
 }
 
@@ -351,6 +400,7 @@ on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
     struct hts_kv_member *member = machine;
     struct asked *asked;
     ht_bytes store, rest;
+    unsigned restriction;
     bool for_all, kept, relay = false;
 
     (void)self;
@@ -371,6 +421,8 @@ on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
         hts_kv_member_answer(member, call);
         return HT_OK;
     }
+    restriction = ht_msg_store_restriction(member->node, msg, member->name);
+    asked->is_guarded = (restriction & HT_RESTRICT_RECORDS) != 0;
     /* Any member does these, even without a state. */
     for_all = !writes && (asked->ask->what_case == ASK(STATUS) ||
                           asked->ask->what_case == ASK(UNWATCH));
@@ -379,7 +431,7 @@ on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
     if (!kept) {
         if (!relay || asked->call.id == 0 ||
             member->kv->answer.data[0] != HTI_KV_ELSEWHERE ||
-            !hts_kv_member_relay(member, msg, call)) {
+            !hts_kv_member_relay(member, msg, restriction, call)) {
             hts_kv_member_answer(member, asked->call);
         }
         asked_free(asked);
@@ -572,6 +624,8 @@ ht_err hts_kv_member_init(struct hts_kv_member *member,
     hts_kv_decoded_init(&member->decoded);
     hts_kv_watchers_init(&member->watchers);
     (void)snprintf(member->store, sizeof(member->store), "%s", config->store);
+    (void)snprintf(member->name, sizeof(member->name), "hardtack.raft.%s",
+                   member->store);
     if (member->kv == NULL) {
         return HT_ENOMEM;
     }

@@ -106,6 +106,7 @@ struct hts_kv_member {
     /* Any thread. */
     struct hts_kv_own own;
     char store[65];
+    char name[80]; /* of its actor */
     ht_raft *shown;
 };
 
@@ -132,17 +133,20 @@ void hts_kv_member_answer(struct hts_kv_member *member, ht_call call);
  * the result.  If it returns false, nothing was done. */
 bool hts_kv_member_relay(struct hts_kv_member *member,
                          const ht_msg *msg,
+                         unsigned restriction,
                          ht_call call);
 
 /* watch.c: the answer is a WatchReply or a refusal.  Events are then cast to
  * ref. */
 void hts_kv_watch(struct hts_kv_member *member,
                   const WatchRequest *request,
+                  bool hides_records,
                   ht_ref ref);
 /* Answers call with a ChangesReply when something has changed, or when its time
  * is up.  If it returns false, the answer is a refusal. */
 bool hts_kv_wait(struct hts_kv_member *member,
                  const ChangesRequest *request,
+                 bool hides_records,
                  ht_call call);
 /* Does nothing if ref has no such watch. */
 void hts_kv_unwatch(struct hts_kv_member *member, uint64_t id, ht_ref ref);

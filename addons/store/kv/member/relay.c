@@ -8,6 +8,7 @@
  * use the service hardtack.kv.Store could send commands that it does not offer.
  */
 #include <hardtack/call.h>
+#include <hardtack/layer.h>
 #include <stdlib.h>
 
 #include "addons/store/kv/member/member.h"
@@ -36,6 +37,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 
 bool hts_kv_member_relay(struct hts_kv_member *member,
                          const ht_msg *msg,
+                         unsigned restriction,
                          ht_call call)
 {
     uint32_t left_ms = ht_call_left_ms(member->self, call);
@@ -43,16 +45,20 @@ bool hts_kv_member_relay(struct hts_kv_member *member,
     ht_bytes args = ht_msg_args(msg);
     char front[80];
     ht_call_id id;
+    ht_err err;
 
     if (relayed == NULL) {
         return false;
     }
     *relayed = (struct relayed){.member = member, .call = call};
     hts_kv_front_name(member->store, front);
-    if (ht_call_async(member->self,
-                      ht_whereis(ht_actor_node(member->self), front),
-                      ht_msg_variant(msg), args.data, args.len, left_ms,
-                      on_reply, relayed, &id) != HT_OK) {
+    ht_send_restricted(restriction);
+    err = ht_call_async(member->self,
+                        ht_whereis(ht_actor_node(member->self), front),
+                        ht_msg_variant(msg), args.data, args.len, left_ms,
+                        on_reply, relayed, &id);
+    ht_send_restricted(0);
+    if (err != HT_OK) {
         free(relayed);
         return false;
     }

@@ -343,6 +343,7 @@ static void enter(struct hts_kv_member *member, struct hts_kv_watcher *watcher)
 
 void hts_kv_watch(struct hts_kv_member *member,
                   const WatchRequest *request,
+                  bool hides_records,
                   ht_ref ref)
 {
     const struct hts_kv_filter filter = {
@@ -350,6 +351,7 @@ void hts_kv_watch(struct hts_kv_member *member,
             request->what_case == HARDTACK__KV__WATCH_REQUEST__WHAT_PREFIX,
         .as_text = request->as_text != 0,
         .keys_only = request->keys_only != 0,
+        .hides_records = hides_records,
         .key = request->key,
     };
     WatchReply reply = HARDTACK__KV__WATCH_REPLY__INIT;
@@ -378,6 +380,7 @@ void hts_kv_watch(struct hts_kv_member *member,
 
 bool hts_kv_wait(struct hts_kv_member *member,
                  const ChangesRequest *request,
+                 bool hides_records,
                  ht_call call)
 {
     const struct hts_kv_filter filter = {
@@ -385,6 +388,7 @@ bool hts_kv_wait(struct hts_kv_member *member,
             request->what_case == HARDTACK__KV__CHANGES_REQUEST__WHAT_PREFIX,
         .as_text = request->as_text != 0,
         .keys_only = request->keys_only != 0,
+        .hides_records = hides_records,
         .key = request->key,
     };
     struct hts_kv_watcher *watcher =

@@ -26,7 +26,8 @@
     X(HTI_KV_OLD_REQUEST, 7, "old_request", HT_EFAILED)                        \
     X(HTI_KV_BAD_REQUEST, 8, "bad_request", HT_EARGS)                          \
     X(HTI_KV_TOO_BIG, 9, "too_big", HT_ETOOBIG)                                \
-    X(HTI_KV_OVERLOAD, 10, "overload", HT_EOVERLOAD)
+    X(HTI_KV_OVERLOAD, 10, "overload", HT_EOVERLOAD)                           \
+    X(HTI_KV_DENIED, 11, "denied", HT_EDENIED)
 
 enum hts_kv_error {
     HTI_KV_DONE = 0,

@@ -16,10 +16,19 @@
 #define HTI_KV_NAME_MAX     255u /* bytes after that prefix */
 /* The hosts of entities and the owners of their shards, but not their state. */
 #define HTI_KV_SHARDS_PREFIX "hardtack/entity/"
+/* All else that entities store: their records, the pieces and the forms of
+ * those, and the index below.  The second text is the first key behind them. */
+#define HTI_KV_RECORDS_PREFIX "hardtack/entity-"
+#define HTI_KV_RECORDS_END    "hardtack/entity."
 /* The index of the times at which entities are due. */
 #define HTI_KV_DUE_PREFIX "hardtack/entity-due/"
 /* Hardtack requests its leases under a client's name that begins with this. */
 #define HTI_KV_LEASE_CLIENT "hardtack/lease/"
+
+static inline bool hts_kv_is_record_key(const char *key)
+{
+    return hti_begins(key, HTI_KV_RECORDS_PREFIX);
+}
 
 static inline bool hts_kv_is_system_key(const char *key)
 {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "addons/store/kv/request/limits.h"
+#include "addons/store/kv/request/system_keys.h"
 
 /* The most changes that are examined at once, matching or not. */
 #define LOOKED_AT_MAX ((size_t)10000)
@@ -17,7 +18,8 @@ static bool wanted(const struct hts_kv_filter *filter,
 {
     return (filter->by_prefix ? version->key_len >= filter->len
                               : version->key_len == filter->len) &&
-           memcmp(version->bytes, filter->key, filter->len) == 0;
+           memcmp(version->bytes, filter->key, filter->len) == 0 &&
+           !(filter->hides_records && hts_kv_is_record_key(version->bytes));
 }
 
 static Event *event_of(struct hts_kv_turn *turn,

@@ -14,6 +14,7 @@ struct hts_kv_filter {
     bool by_prefix;
     bool as_text;
     bool keys_only;
+    bool hides_records; /* of entities */
     uint16_t len;
     const char *key; /* or prefix; borrowed */
 };

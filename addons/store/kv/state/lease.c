@@ -136,6 +136,13 @@ struct hts_kv_tie *hts_kv_lease_first(struct hts_kv_lease *lease)
     return RB_MIN(hts_kv_ties, &lease->ties);
 }
 
+struct hts_kv_tie *hts_kv_lease_from(struct hts_kv_lease *lease,
+                                     struct hts_kv_item *item)
+{
+    return RB_NFIND(hts_kv_ties, &lease->ties,
+                    &(struct hts_kv_tie){.item = item});
+}
+
 struct hts_kv_tie *hts_kv_lease_following(struct hts_kv_tie *tie)
 {
     return RB_NEXT(hts_kv_ties, NULL, tie);

@@ -86,6 +86,9 @@ void hts_kv_lease_free(struct hts_kv_leases *leases,
  * end. */
 struct hts_kv_tie *hts_kv_lease_first(struct hts_kv_lease *lease);
 struct hts_kv_tie *hts_kv_lease_following(struct hts_kv_tie *tie);
+/* Returns the first tie whose key is not before that of item, or NULL. */
+struct hts_kv_tie *hts_kv_lease_from(struct hts_kv_lease *lease,
+                                     struct hts_kv_item *item);
 
 /* Replaces the item's tie by a tie to lease and to the time to live of the
  * item's present version.  lease is the lease of that version, or NULL.  Fails

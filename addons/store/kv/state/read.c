@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "addons/store/kv/request/limits.h"
+#include "addons/store/kv/request/system_keys.h"
 #include "addons/store/kv/state/turn.h"
 
 void hts_kv_do_get(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
@@ -34,12 +35,24 @@ static struct hts_kv_item *first_of(const struct hts_kv_map *map,
     return hts_kv_map_from(map, request->prefix, prefix_len, false);
 }
 
+/* Skips all hidden records in one step, so that no page is empty for them. */
+static struct hts_kv_item *visible_from(const struct hts_kv_turn *turn,
+                                        struct hts_kv_item *item)
+{
+    return turn->hides_records && item != NULL &&
+                   hts_kv_is_record_key(item->now->bytes)
+               ? hts_kv_map_from(&turn->kv->map, HTI_KV_RECORDS_END,
+                                 strlen(HTI_KV_RECORDS_END), false)
+               : item;
+}
+
 static void do_range(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
 {
     const RangeRequest *request = arg;
     RangeReply *ret = ret_reply;
     uint32_t limit = request->limit > 0 ? request->limit : HTI_KV_RANGE_DEFAULT;
-    struct hts_kv_item *item = first_of(&turn->kv->map, request);
+    struct hts_kv_item *item =
+        visible_from(turn, first_of(&turn->kv->map, request));
     size_t prefix_len = strlen(request->prefix);
     size_t bytes = 0;
 
@@ -47,7 +60,7 @@ static void do_range(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
     ret->kvs = hts_kv_turn_alloc(turn, limit * sizeof(KeyValue *));
     for (; !turn->starved && item != NULL &&
            hts_kv_item_begins(item, request->prefix, prefix_len);
-         item = hts_kv_map_next(item)) {
+         item = visible_from(turn, hts_kv_map_next(item))) {
         size_t more =
             item->key_len + (request->keys_only ? 0u : item->now->value_len);
 
@@ -97,7 +110,8 @@ do_lease_info(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
 
 #define ASK(field) HARDTACK__KVLOG__ASK__WHAT_##field
 
-void hts_kv_read(struct hts_kv *kv, uint64_t now_ms, const Ask *ask)
+static void
+answer(struct hts_kv *kv, uint64_t now_ms, const Ask *ask, bool hides_records)
 {
     static const struct hts_kv_action actions[] = {
         [ASK(GET)] = HTS_KV_ACTION(get),
@@ -112,6 +126,17 @@ void hts_kv_read(struct hts_kv *kv, uint64_t now_ms, const Ask *ask)
         return;
     }
     turn.now_ms = now_ms;
+    turn.hides_records = hides_records;
     (void)hts_kv_turn_answer(&turn, &actions[ask->what_case], ask->get);
     hts_kv_turn_end(&turn);
+}
+
+void hts_kv_read(struct hts_kv *kv, uint64_t now_ms, const Ask *ask)
+{
+    answer(kv, now_ms, ask, false);
+}
+
+void hts_kv_read_guarded(struct hts_kv *kv, uint64_t now_ms, const Ask *ask)
+{
+    answer(kv, now_ms, ask, true);
 }

@@ -68,6 +68,8 @@ bool hts_kv_is_repeated(const struct hts_kv *kv, const Command *command);
 /* Does a Get, Range or LeaseInfo that was checked; the answer is kv->answer.
  * now_ms is the store's time, which may be later than the last command's. */
 void hts_kv_read(struct hts_kv *kv, uint64_t now_ms, const Ask *ask);
+/* Works like hts_kv_read(), but a Range leaves out the records of entities. */
+void hts_kv_read_guarded(struct hts_kv *kv, uint64_t now_ms, const Ask *ask);
 
 /* The memory for keys, values and leases, which the setting `bytes` limits.
  * History and stored answers have limits of their own. */

@@ -21,8 +21,9 @@ struct hts_kv_turn {
     struct hti_arena *arena;
     ProtobufCAllocator *allocator;
     struct hts_kv_held *held;
-    uint64_t revision; /* of the changes that are made now */
-    uint64_t now_ms;   /* the store's time */
+    uint64_t revision;  /* of the changes that are made now */
+    uint64_t now_ms;    /* the store's time */
+    bool hides_records; /* A range leaves out the records of entities. */
     bool changed;
     /* Memory has run out.  The work is incomplete, but it is safe to continue,
      * and the code that began the turn checks this flag at the end. */

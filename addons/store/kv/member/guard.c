@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/store/kv/member/guard.h"
+
+#include "addons/store/kv/request/error.h"
+#include "addons/store/kv/request/system_keys.h"
+
+#define ASK(field)     HARDTACK__KVLOG__ASK__WHAT_##field
+#define COMMAND(field) HARDTACK__KVLOG__COMMAND__OP_##field
+
+static bool refuse(struct hts_kv *kv)
+{
+    return hts_kv_refuse(
+        &kv->answer, HTI_KV_DENIED,
+        "a right to the store is no right to the keys of entities");
+}
+
+bool hts_kv_guard_ask(struct hts_kv *kv, const Ask *ask)
+{
+    const char *key = ask->what_case == ASK(GET)       ? ask->get->key
+                      : ask->what_case == ASK(RANGE)   ? ask->range->prefix
+                      : ask->what_case == ASK(WATCH)   ? ask->watch->key
+                      : ask->what_case == ASK(CHANGES) ? ask->changes->key
+                                                       : "";
+
+    return !hts_kv_is_record_key(key) || refuse(kv);
+}
+
+/* ---- commands ------------------------------------------------------------ */
+
+static bool may_change(const char *key)
+{
+    return !hts_kv_is_record_key(key) && !hti_begins(key, HTI_KV_SHARDS_PREFIX);
+}
+
+/* Returns the first item with that prefix, or NULL. */
+static struct hts_kv_item *first_with(const struct hts_kv *kv,
+                                      const char *prefix)
+{
+    struct hts_kv_item *item =
+        hts_kv_map_from(&kv->map, prefix, strlen(prefix), false);
+
+    return item != NULL && hti_begins(item->now->bytes, prefix) ? item : NULL;
+}
+
+/* A store without entities may be emptied by whoever may write to it. */
+static bool
+may_delete(const struct hts_kv *kv, const DelRequest *del, bool *ret_by_state)
+{
+    if (!may_change(del->key)) {
+        return false;
+    }
+    if (del->what_case != HARDTACK__KV__DEL_REQUEST__WHAT_PREFIX ||
+        !hti_begins(HTI_KV_SHARDS_PREFIX, del->prefix)) {
+        return true;
+    }
+    *ret_by_state = true;
+    return first_with(kv, HTI_KV_RECORDS_PREFIX) == NULL &&
+           first_with(kv, HTI_KV_SHARDS_PREFIX) == NULL;
+}
+
+/* Whoever ends a host's lease takes its shards away, and whoever renews it
+ * keeps the shards of a dead host from moving. */
+static bool is_lease_of_host(struct hts_kv *kv, uint64_t id)
+{
+    struct hts_kv_lease *lease = hts_kv_lease_find(&kv->leases, id);
+    struct hts_kv_item *first = first_with(kv, HTI_KV_SHARDS_PREFIX);
+    const struct hts_kv_tie *tie =
+        lease != NULL && first != NULL ? hts_kv_lease_from(lease, first) : NULL;
+
+    return tie != NULL && !may_change(tie->item->now->bytes);
+}
+
+static bool may_do_steps(const struct hts_kv *kv,
+                         Op *const *steps,
+                         size_t count,
+                         bool *ret_by_state)
+{
+    bool may = true;
+
+    for (size_t i = 0; may && i < count; i++) {
+        const Op *op = steps[i];
+
+        may = op->op_case == HARDTACK__KV__OP__OP_PUT ? may_change(op->put->key)
+              : op->op_case == HARDTACK__KV__OP__OP_DEL
+                  ? may_delete(kv, op->del, ret_by_state)
+                  : !hts_kv_is_record_key(op->get->key);
+    }
+    return may;
+}
+
+/* A condition would give a value away, one comparison at a time. */
+static bool
+may_do_txn(const struct hts_kv *kv, const TxnRequest *txn, bool *ret_by_state)
+{
+    for (size_t i = 0; i < txn->n_conditions; i++) {
+        if (hts_kv_is_record_key(txn->conditions[i]->key)) {
+            return false;
+        }
+    }
+    return may_do_steps(kv, txn->then, txn->n_then, ret_by_state) &&
+           may_do_steps(kv, txn->otherwise, txn->n_otherwise, ret_by_state);
+}
+
+static bool
+may_do(struct hts_kv *kv, const Command *command, bool *ret_by_state)
+{
+    switch ((int)command->op_case) {
+    case COMMAND(PUT):
+        return may_change(command->put->key);
+    case COMMAND(SWAP):
+        return may_change(command->swap->key);
+    case COMMAND(DEL):
+        return may_delete(kv, command->del, ret_by_state);
+    case COMMAND(TXN):
+        return may_do_txn(kv, command->txn, ret_by_state);
+    case COMMAND(KEEP_ALIVE):
+        return !is_lease_of_host(kv, command->keep_alive->lease);
+    case COMMAND(REVOKE):
+        *ret_by_state = true;
+        return !is_lease_of_host(kv, command->revoke->lease);
+    default:
+        return command->op_case == COMMAND(GRANT);
+    }
+}
+
+bool hts_kv_guard_command(struct hts_kv *kv,
+                          const Command *command,
+                          bool *ret_by_state)
+{
+    return may_do(kv, command, ret_by_state) || refuse(kv);
+}
