@@ -341,7 +341,7 @@ static void find_untried(const ht_peer_info *peer, void *arg)
 
 static bool is_learned(const struct hti_dial *dial)
 {
-    return dial != NULL && dial->transitive;
+    return dial != NULL && hti_dial_root(dial)->transitive;
 }
 
 static bool owes_list(const struct hti_link *link, uint64_t now_ms)
@@ -355,10 +355,10 @@ static bool is_awaited(const struct hti_cluster *c,
                        const struct hti_dial *dial,
                        bool only_learned)
 {
-    return is_learned(dial)
-               ? !hti_cluster_is_client(c) ||
-                     ht_now_ms(c->node) < dial->made_ms + PATIENCE_MS
-               : !only_learned;
+    return is_learned(dial) ? !hti_cluster_is_client(c) ||
+                                  ht_now_ms(c->node) <
+                                      hti_dial_root(dial)->made_ms + PATIENCE_MS
+                            : !only_learned;
 }
 
 static bool has_untried(struct hti_cluster *c, bool only_learned)

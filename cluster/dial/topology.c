@@ -229,7 +229,8 @@ static bool may_have_moved(const struct hti_cluster *c,
 }
 
 /* A learned node that is not connected may have been started again at another
- * address, and another node may have its address now. */
+ * address, and another node may have its address now.  Whether the node of a
+ * host name is connected shows only in the targets of its IP addresses. */
 static bool know_dial(const struct hti_cluster *c,
                       struct known **known,
                       const struct hti_dial *dial)
@@ -237,11 +238,13 @@ static bool know_dial(const struct hti_cluster *c,
     const char *name = hti_dial_peer_name(dial);
     char buf[BOTH_BUF];
 
-    if (dial->transitive && (dial->mends || dial->last_err != HT_OK)) {
+    if (hti_dial_root(dial)->transitive &&
+        (dial->listed > 0 || dial->mends || dial->last_err != HT_OK)) {
         return dial->unlisted ||
                know(known, 'b', both(name, dial->target.address, buf));
     }
-    return (may_have_moved(c, dial) || know(known, 'n', name)) &&
+    return (dial->listed > 0 || may_have_moved(c, dial) ||
+            know(known, 'n', name)) &&
            know(known, 'a', dial->target.address);
 }
 

@@ -199,8 +199,10 @@ static bool is_claimed(struct hti_cluster *c, const struct hti_link *link)
     const struct hti_dial *dial;
 
     TAILQ_FOREACH (dial, &c->dials, entry) {
+        const struct hti_dial *root = hti_dial_root(dial);
+
         if (!dial->unlisted && !dial->parked &&
-            (!dial->transitive || dial->listed_at != 0) &&
+            (!root->transitive || root->listed_at != 0) &&
             strcmp(hti_dial_peer_name(dial), link->name) == 0 &&
             (dial->link == link || hti_dial_allows(dial, link))) {
             return true;

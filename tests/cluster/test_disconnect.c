@@ -173,6 +173,21 @@ TEST(test_removed_peers_do_not_keep_each_other_but_may_be_listed_later)
     CHECK(link_of(a, b) != NULL);
 }
 
+TEST(test_a_host_name_from_an_earlier_list_keeps_no_removed_peer)
+{
+    begin(1);
+    pipe_list(w, "c:1", "c:1+ip");
+    b = start("b", NULL, NULL);
+    c = start("c", NULL, "b:1");
+    a = start("a", &client, "b:1");
+    dial(a, "c:1+other");
+    pipe_run(w, SECOND);
+    withdraw("b:1");
+    withdraw("c:1+other");
+    pipe_run(w, 7 * SECOND);
+    CHECK(link_of(a, b) == NULL && link_of(a, c) == NULL);
+}
+
 TEST(test_a_removed_peer_that_has_our_address_comes_back)
 {
     begin(1);

@@ -36,6 +36,22 @@ TEST(test_a_client_finds_its_seed_at_another_address)
     CHECK(link_of(web, a) != NULL);
 }
 
+TEST(test_a_client_follows_a_node_that_leaves_its_host_name)
+{
+    struct pipe_node *b, *web;
+
+    begin(1);
+    pipe_list(w, "b:1", "b:1+ip");
+    start("a", NULL, NULL);
+    b = start("b", NULL, "a:1");
+    web = start("web", &client, "a:1");
+    stop_in_order(b);
+    pipe_run(w, 5 * SECOND);
+    b = start("b", &(struct pipe_opts){.address = "moved:1"}, "a:1");
+    pipe_run(w, 4 * SECOND);
+    CHECK(link_of(web, b) != NULL);
+}
+
 /* Returns how often a node with two peers asks in a minute. */
 static uint64_t questions_of(const struct pipe_opts *opts)
 {
@@ -180,6 +196,25 @@ TEST(test_a_client_is_ready_when_it_has_the_nodes_of_its_first_list)
     web = start("web", &client, NULL);
     dial(web, "a:1");
     run_until_ready(web, 200);
+    CHECK(link_of(web, b) != NULL);
+}
+
+TEST(test_a_client_waits_for_a_node_that_is_listed_by_its_host_name)
+{
+    struct pipe_node *a, *b, *web;
+
+    begin(1);
+    pipe_list(w, "b:1", "b:1+ip");
+    a = start("a", NULL, NULL);
+    b = start("b", NULL, "a:1");
+    web = start("web", &client, NULL);
+    dial(web, "a:1");
+    for (unsigned ms = 0;
+         link_of(web, a) == NULL || hti_cluster_is_exploring(web->cluster);
+         ms++) {
+        CHECK(ms < 200);
+        pipe_run(w, 1);
+    }
     CHECK(link_of(web, b) != NULL);
 }
 
