@@ -326,6 +326,29 @@ void hti_topology_avoid(struct hti_cluster *c,
     if (c->config.transitive && c->transitive_count < TRANSITIVE_MAX &&
         (dial = hti_topology_dial(c, &target)) != NULL) {
         dial->parked = true;
+        dial->listed_at = c->questions;
+    }
+}
+
+/* Peers may differ, so a node is off the lists only if all have left it out in
+ * turn. */
+static bool was_off_lists(const struct hti_cluster *c,
+                          const struct hti_dial *dial)
+{
+    return dial->listed_at == 0 || c->questions - dial->listed_at >
+                                       c->index.counts[HTI_LINKS_INFORMANT];
+}
+
+/* If such a node is listed again, it has been restarted. */
+static void stop_avoiding_absent_nodes(struct hti_cluster *c)
+{
+    struct hti_dial *dial, *next;
+
+    for (dial = TAILQ_FIRST(&c->dials); dial != NULL; dial = next) {
+        next = TAILQ_NEXT(dial, entry);
+        if (dial->transitive && dial->parked && was_off_lists(c, dial)) {
+            hti_dial_free(c, dial, HT_ECANCELLED);
+        }
     }
 }
 
@@ -367,19 +390,14 @@ static bool learn(struct hti_cluster *c,
     return true;
 }
 
-/* Returns whether the target has become due.  Peers may differ, so a
- * node is newly listed only if all have left it out in turn. */
+/* Returns whether the target has become due. */
 static bool note_listed(struct hti_cluster *c, struct hti_dial *dial)
 {
-    bool was_listed = dial->listed_at != 0;
-    bool is_new = !was_listed || c->questions - dial->listed_at >
-                                     c->index.counts[HTI_LINKS_INFORMANT];
+    bool is_new = was_off_lists(c, dial);
 
     dial->listed_at = c->questions;
     dial->failed_unlisted = 0;
     if (is_new) {
-        /* A disconnected node that was off the lists has been restarted. */
-        dial->parked = dial->parked && !(dial->transitive && was_listed);
         hti_dial_hasten(c, dial);
     }
     return is_new;
@@ -390,7 +408,9 @@ static bool is_listed(struct known *listed, const struct hti_dial *dial)
     bool has_name = knows(listed, 'n', hti_dial_peer_name(dial));
     bool has_address = knows(listed, 'a', dial->target.address);
 
-    return dial->transitive ? has_name && has_address : has_name || has_address;
+    /* A node is avoided at whichever address it is listed. */
+    return dial->transitive ? has_name && (has_address || dial->parked)
+                            : has_name || has_address;
 }
 
 /* Returns whether a dial has become due. */
@@ -399,9 +419,11 @@ static bool take_list(struct hti_cluster *c,
 {
     char name[HTI_NAME_BUF], address[HTI_NAME_BUF];
     struct known *known = NULL, *listed = NULL;
-    bool more = know_all(c, &known), is_due = false;
+    bool more, is_due = false;
     struct hti_dial *dial;
 
+    stop_avoiding_absent_nodes(c);
+    more = know_all(c, &known);
     for (size_t i = 0; more && i < m->n_sessions && i < LEARN_MAX; i++) {
         const Hardtack__Wire__NameMessage *s = m->sessions[i];
 

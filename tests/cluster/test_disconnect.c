@@ -65,6 +65,26 @@ TEST(test_a_disconnect_lasts_for_a_listed_node_that_was_never_reached)
     CHECK(link_of(a, b) != NULL);
 }
 
+TEST(test_a_disconnect_of_an_absent_node_keeps_no_later_node_away)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        const struct pipe_opts opts = {.address = i == 0 ? "moved:1" : "b:1"};
+
+        begin(i);
+        b = start("b", NULL, NULL);
+        pipe_set_listening(b, false);
+        c = start("c", NULL, NULL);
+        a = start("a", &client, "c:1");
+        CHECK_OK(pipe_connect(a, "b:1", b->name, false, NULL, NULL));
+        CHECK_OK(hti_cluster_disconnect(a->cluster, b->name));
+        pipe_stop(b);
+        pipe_run(w, 10 * SECOND);
+        b = start(i == 2 ? "other" : "b", &opts, "c:1");
+        pipe_run(w, 3 * SECOND);
+        CHECK(link_of(a, b) != NULL);
+    }
+}
+
 /* ---- the entries of peers ----------------------------------------------- */
 
 TEST(test_only_a_configured_name_outlives_its_target)
