@@ -317,7 +317,7 @@ static void set_last(struct hti_dial *dial, ht_err err, const char *text)
 {
     if (err == HT_OK) {
         dial->warn_ms = 0;
-        dial->has_warned = dial->found_nobody = dial->is_extra = false;
+        dial->has_warned = dial->is_extra = false;
     }
     dial->last_err = err;
     (void)hti_utf8_copy(dial->last_text, sizeof dial->last_text, text,
@@ -496,6 +496,7 @@ void hti_dial_listed(struct hti_cluster *c,
 
     set_state(c, dial, HTI_TARGET_WAITING);
     set_last(dial, HT_OK, "");
+    dial->found_nobody = false;
     dial->due_ms = dial->once ? UINT64_MAX : dial->since_ms + again_ms;
     /* The address stands for a list of nodes.  Forget the single peer that the
      * dial may have found there before. */

@@ -223,8 +223,8 @@ static void known_free(struct known *known)
 static bool may_have_moved(const struct hti_cluster *c,
                            const struct hti_dial *dial)
 {
-    return dial->found_nobody && !dial->parked && !dial->mends &&
-           dial->target.encryption == c->config.encryption &&
+    return dial->found_nobody && dial->last_err != HT_OK && !dial->parked &&
+           !dial->mends && dial->target.encryption == c->config.encryption &&
            dial->target.any_peer == c->config.any_peer;
 }
 

@@ -105,6 +105,24 @@ static bool is_avoided(const struct hti_dial *dial)
     return dial->transitive && dial->parked;
 }
 
+/* Returns whether nobody answers at the target's address, and a caller has
+ * since named another address of its node. */
+static bool has_moved(const struct hti_cluster *c, const struct hti_dial *dial)
+{
+    const struct hti_dial *other;
+
+    if (!dial->found_nobody) {
+        return false;
+    }
+    TAILQ_FOREACH (other, &c->dials, entry) {
+        if (hti_dial_root(other)->asked_at > hti_dial_root(dial)->asked_at &&
+            strcmp(hti_dial_peer_name(other), hti_dial_peer_name(dial)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns whether the text names any link or target. */
 static bool mark_all(struct hti_cluster *c, const char *text, uint64_t order)
 {
@@ -119,9 +137,13 @@ static bool mark_all(struct hti_cluster *c, const char *text, uint64_t order)
         }
     }
     TAILQ_FOREACH (dial, &c->dials, entry) {
-        if (dial_is_for(dial, text) && !is_avoided(dial)) {
+        if (!dial_is_for(dial, text) || is_avoided(dial)) {
+            continue;
+        }
+        found = true;
+        /* The addresses of a list decide for it. */
+        if (dial->listed == 0 && !has_moved(c, dial)) {
             mark(c, hti_dial_peer_name(dial), order, false);
-            found = true;
         }
     }
     return found;

@@ -85,6 +85,34 @@ TEST(test_a_disconnect_of_an_absent_node_keeps_no_later_node_away)
     }
 }
 
+/* A program that follows a registry adds the new address of a node, and then
+ * removes the old one. */
+TEST(test_an_address_that_its_node_has_left_does_not_name_it)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        bool is_named = i & 1, waits = i & 2, is_host_name = i & 4;
+
+        begin(i);
+        if (is_host_name) {
+            pipe_list(w, "b:1", "b:1+ip");
+        }
+        a = start("a", NULL, NULL);
+        b = start("b", NULL, NULL);
+        CHECK_OK(pipe_connect(a, "b:1", is_named ? b->name : NULL, false, NULL,
+                              NULL));
+        pipe_run(w, SECOND);
+        stop_in_order(b);
+        pipe_run(w, 2 * SECOND);
+        b = start("b", &(struct pipe_opts){.address = "moved:1"}, NULL);
+        CHECK_OK(pipe_connect(a, "moved:1", is_named ? b->name : NULL, false,
+                              NULL, NULL));
+        pipe_run(w, waits ? SECOND : 0);
+        CHECK_OK(hti_cluster_disconnect(a->cluster, "b:1"));
+        pipe_run(w, MINUTE);
+        CHECK(link_of(a, b) != NULL);
+    }
+}
+
 /* ---- the entries of peers ----------------------------------------------- */
 
 TEST(test_only_a_configured_name_outlives_its_target)
