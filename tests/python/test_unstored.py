@@ -2,6 +2,7 @@
 """What an entity has changed is stored, or a warning names it once."""
 
 import asyncio
+import contextlib
 import dataclasses
 import functools
 import logging
@@ -12,6 +13,19 @@ import hardtack
 from support import PATIENCE, Case, until
 
 
+@dataclasses.dataclass
+class Address:
+    city: str = ""
+
+
+@dataclasses.dataclass
+class Price:
+    cents: int = 0
+
+    def __post_init__(self):
+        self.euros = self.cents / 100
+
+
 class Unstored(Case):
     async def warnings_of(self, cls):
         """Calls work() of two entities twice, and ends them.  Returns the warnings that name the class."""
@@ -20,7 +34,8 @@ class Unstored(Case):
             logging.getLogger("hardtack").warning("the test begins")
             node.host(cls)
             for id in "abab":
-                await node.entity(cls, id, timeout=PATIENCE).work()
+                with contextlib.suppress(hardtack.Refused):
+                    await node.entity(cls, id, timeout=PATIENCE).work()
             await node.close()
         return [line for line in logged.output if cls.__qualname__ in line]
 
@@ -69,10 +84,37 @@ class Unstored(Case):
         (line,) = await self.warnings_of(Account)
         self.assertIn("after its last answer", line)
 
+    async def test_a_change_that_the_next_refusal_takes_back(self):
+        class Account(hardtack.Entity):
+            balance: int = 0
+
+            def work(self) -> None:
+                if self.balance:
+                    raise hardtack.Refused
+                asyncio.get_running_loop().call_soon(setattr, self, "balance", 1)
+
+        (line,) = await self.warnings_of(Account)
+        self.assertIn("after its last answer", line)
+
+    async def test_changes_beside_a_stored_attribute(self):
+        class Order(hardtack.Entity):
+            address: Address = Address()
+            price: Price = Price()
+            count: int = 0
+
+            def work(self) -> None:
+                self.address.town = "Hull"
+                self.price = Price(self.price.cents + 1)
+                Order.count += 1
+
+        town, count = sorted(await self.warnings_of(Order))
+        self.assertIn("Order.address.town is changed by a handler", town)
+        self.assertIn("Change self.count instead", count)
+
     async def test_constants_caches_and_connections_get_no_warning(self):
         @dataclasses.dataclass
         class Cart(hardtack.Entity):
-            PRICES = dict.fromkeys(range(1000), float("nan"))  # noqa: RUF012
+            PRICES = dict.fromkeys(range(1000), float("nan"))
             seen: ClassVar[list[str]] = []
             key: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
             total: int = 0

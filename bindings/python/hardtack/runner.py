@@ -530,11 +530,12 @@ class EntityRunner(Runner):
         self._waking_sent: tuple[int, _Waking | None] = (0, None)
         self._is_checked = unstored.is_sampled(self._shape.runs, "wake")
         self._is_saved = False  # The last call has succeeded, so the object should match _stored.
+        self._has_late_change = False  # It did not when the running call began, whose failure then loses that change.
         self._before: unstored.Snapshot | None = None  # the object before the running handler, if that is checked
 
     def _resume_end(self) -> None:
-        if self._is_checked and self._is_saved:
-            unstored.check_end(self.entity, self._stored)
+        if self._is_checked and self._is_saved and unstored.differs(self.entity, self._stored):
+            unstored.warn_of_late_change(self.entity)
         super()._resume_end()
 
     def cancel(self, id: int, state: bytes) -> None:
@@ -554,6 +555,8 @@ class EntityRunner(Runner):
     def _begin(self, call: Call) -> None:
         """The program's code runs here, so that its exceptions fail a call."""
         current.set(call)
+        is_sampled = unstored.is_sampled(self._shape.runs, call.method)
+        self._has_late_change = is_sampled and self._is_saved and unstored.differs(self.entity, self._stored)
         self._is_saved = False
         if not self._constructed:
             self._shape.load(self.entity, self._stored)
@@ -565,7 +568,7 @@ class EntityRunner(Runner):
         if not self._loaded:
             self._load()
         call.effects = list(self._waking.effects) if self._waking else []
-        self._before = unstored.snapshot(self.entity) if unstored.is_sampled(self._shape.runs, call.method) else None
+        self._before = unstored.snapshot(self.entity) if is_sampled else None
 
     def _load(self) -> None:
         # With the defaults filled in, a call that only reads changes nothing.  But a default that the
@@ -603,12 +606,14 @@ class EntityRunner(Runner):
         self._finish(call, _native.ANSWER, 0, call.method.reply.native, data, tuple(effects))
         self._stored, self._loaded = (b"", False) if is_forgotten else (state, self._loaded)
         self._waking_sent, self._waking = (call.id, self._waking), None
-        self._is_saved = self._loaded
+        self._is_saved, self._has_late_change = self._loaded, False
 
     def _finish(self, call: Call, *how: Any) -> None:
         super()._finish(call, *how)
         call.effects, call.pid = None, 0  # What the handler leaves behind is no part of the entity's next call.
 
     def _fail(self, call: Call, error: BaseException, kind: int) -> None:
-        self._loaded = False
+        if self._has_late_change:
+            unstored.warn_of_late_change(self.entity)
+        self._loaded = self._is_saved = False
         super()._fail(call, error, kind)

@@ -12,7 +12,7 @@ import enum
 import functools
 import itertools
 import uuid
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import Any
 
 from . import hints, models
@@ -26,6 +26,7 @@ _SEQUENCES = (list, tuple, set, frozenset, bytearray, collections.deque)
 
 # The plain values within each attribute, or None if the attribute has something that is no data.
 Snapshot = dict[str, list[Any] | None]
+_OF_CLASS = "class "  # begins the key of an attribute of the class
 
 
 def is_sampled(runs: dict[Any, int], what: object) -> bool:
@@ -70,39 +71,52 @@ def _changed(before: Snapshot, after: Snapshot) -> Iterator[str]:
             yield name
 
 
-def snapshot(entity: Entity) -> Snapshot:
-    """Takes the public attributes that are not stored, also those of the class."""
-    cls, own = type(entity), vars(entity)
-    stored = {field.name for field in shape_of(cls).state.fields}
+def _unstored(owner: Any, stored: Container[str], prefix: str) -> Snapshot:
+    """A property that caches its value is left out, as are the methods of a class."""
+    cls = owner if issubclass(type(owner), type) else type(owner)
     shared = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
     return {
-        name: _contents(value)
-        for name, value in (shared | own).items()
-        if name[:1] != "_"
-        and name not in stored
-        and not hasattr(type(shared.get(name)), "__get__")  # a method, or a property that caches its value
-        and (name in own or not issubclass(type(value), _SCALARS))
+        prefix + name: _contents(value)
+        for name, value in (shared if owner is cls else dict(getattr(owner, "__dict__", ()))).items()
+        if name[:1] != "_" and name not in stored and not hasattr(type(shared.get(name)), "__get__")
     }
 
 
+def _is_plain_dataclass(cls: Any) -> bool:
+    """One with a constructor of its own may derive further attributes at each load."""
+    source = getattr(getattr(cls.__init__, "__code__", None), "co_filename", "")
+    return source == "<string>" and dataclasses.is_dataclass(cls) and not hasattr(cls, "__post_init__")
+
+
+def snapshot(entity: Entity) -> Snapshot:
+    """Takes the public attributes that are not stored: those of the entity, of its class, and of its stored dataclasses."""
+    stored = {field.name for field in shape_of(type(entity)).state.fields}
+    found = _unstored(entity, stored, "") | _unstored(type(entity), (), _OF_CLASS)
+    for name in stored:
+        value: Any = vars(entity).get(name)
+        if _is_plain_dataclass(type(value)):
+            found |= _unstored(value, value.__dataclass_fields__, name + ".")
+    return found
+
+
 @functools.cache
-def _warn_of_attribute(cls: type, name: str, is_shared: bool) -> None:
-    if is_shared and not hints.is_annotated(cls, name):
-        warn_once(
-            f"{cls.__qualname__}.{name} is changed by a handler, but is not stored, and all entities share it.  "
-            "To store it, annotate it in the body of the class.  To share it, annotate it as a ClassVar."
-        )
-    elif not is_shared and name not in dict(hints.in_methods(cls)):  # host() has warned of those.
-        warn_once(
-            f"{cls.__qualname__}.{name} is changed by a handler, but is not stored.  "
-            "To store it, annotate it in the body of the class.  Otherwise, begin its name with an underscore."
-        )
+def _warn_of_attribute(cls: Any, key: str) -> None:
+    name = key.removeprefix(_OF_CLASS)
+    fault = f"{cls.__qualname__}.{name} is changed by a handler, but is not stored"
+    cure = "To store it, annotate it in the body of its class."
+    if name == key:
+        if name not in dict(hints.in_methods(cls)):  # host() has warned of those.
+            warn_once(f"{fault}.  {cure}  Otherwise, begin its name with an underscore.")
+    elif any(field.name == name for field in shape_of(cls).state.fields):
+        warn_once(f"{fault}, because the change is made to the class.  Change self.{name} instead.")
+    elif not hints.is_annotated(cls, name):
+        warn_once(f"{fault}, and all entities share it.  {cure}  To share it, annotate it as a ClassVar.")
 
 
 def check_handler(entity: Entity, before: Snapshot) -> None:
-    cls: type = type(entity)
-    for name in _changed(before, snapshot(entity)):
-        _warn_of_attribute(cls, name, name not in vars(entity))
+    cls: Any = type(entity)
+    for key in _changed(before, snapshot(entity)):
+        _warn_of_attribute(cls, key)
 
 
 def start_values(entity: Entity) -> Snapshot:
@@ -120,13 +134,15 @@ def check_init(entity: Entity, before: Snapshot) -> None:
         )
 
 
-def check_end(entity: Entity, stored: bytes) -> None:
+def differs(entity: Entity, stored: bytes) -> bool:
     try:
-        is_stored = shape_of(type(entity)).save(entity) == stored
+        return shape_of(type(entity)).save(entity) != stored
     except Exception:  # noqa: BLE001 (the stored value could be encoded, so this is another one)
-        is_stored = False
-    if not is_stored:
-        warn_once(
-            f"An entity of the class {type(entity).__qualname__} loses a change that a task or on_stop() has made "
-            "after its last answer.  Make the change in a handler, which post() can run later."
-        )
+        return True
+
+
+def warn_of_late_change(entity: Entity) -> None:
+    warn_once(
+        f"An entity of the class {type(entity).__qualname__} loses a change that a task or on_stop() has made "
+        "after its last answer.  Make the change in a handler, which post() can run later."
+    )
