@@ -1,17 +1,63 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mistakes.c - words the warnings of mistakes.h. */
+/* mistakes.c - checks the text in a state, and words the warnings of
+ * mistakes.h. */
 #include "addons/entity/instance/mistakes.h"
 
 #include <hardtack/layer.h>
+#include <string.h>
 
 #include "addons/entity/base/place.h"
 #include "base/text/utf8.h"
+#include "proto/pb.h"
 #include "proto/validate.h"
 
 static const char *type_of(const char *name, char type[HTE_TYPE_MAX + 1])
 {
     (void)hti_utf8_copy(type, HTE_TYPE_MAX + 1, name, hte_type_len(name));
     return type;
+}
+
+/* Returns the first byte that is not ASCII, or end. */
+static const uint8_t *skip_ascii(const uint8_t *p, const uint8_t *end)
+{
+    uint64_t words[4];
+
+    for (; (size_t)(end - p) >= sizeof(words); p += sizeof(words)) {
+        memcpy(words, p, sizeof(words));
+        if (((words[0] | words[1] | words[2] | words[3]) &
+             UINT64_C(0x8080808080808080)) != 0) {
+            break;
+        }
+    }
+    while (p != end && *p < 0x80) {
+        p++;
+    }
+    return p;
+}
+
+/* This runs at every write, so the validation begins only at the first string,
+ * message or bytes that is not all ASCII. */
+static bool has_valid_text(const ProtobufCMessageDescriptor *descriptor,
+                           ht_bytes packed)
+{
+    struct hti_pb_in in = hti_pb_open(packed);
+    const uint8_t *suspect, *field;
+    uint32_t key;
+
+    while ((suspect = skip_ascii(in.p, in.end)) != in.end) {
+        do {
+            field = in.p;
+            if (!hti_pb_key(&in, &key) || !hti_pb_skip(&in, key, 0)) {
+                return false;
+            }
+        } while (in.p <= suspect);
+        if ((key & 7) == HTI_PB_LEN) {
+            return hti_pb_validate(descriptor,
+                                   (ht_bytes){field, (size_t)(in.end - field)},
+                                   0, NULL);
+        }
+    }
+    return true;
 }
 
 void hte_warn_if_unreadable(ht_actor *self,
@@ -21,7 +67,7 @@ void hte_warn_if_unreadable(ht_actor *self,
 {
     char type[HTE_TYPE_MAX + 1], why[HTI_PB_FAULT_SIZE];
 
-    if (!hti_pb_validate(descriptor, packed, 0, NULL) &&
+    if (!has_valid_text(descriptor, packed) &&
         hti_pb_diagnose(descriptor, packed, why) != HTI_PB_SOUND) {
         ht_log_mistake_once(
             ht_actor_node(self), type_of(name, type),
