@@ -179,7 +179,8 @@ static void discard_loudly(struct child *child, const char *why)
     ht_node *node = child->actor->node;
     unsigned left_out;
 
-    if (hti_log_allow(&child->kind->log_limit, ht_now_ms(node), 5, &left_out)) {
+    if (hti_log_allow_for(&child->kind->log_limit, hti_log_reason(0, why, NULL),
+                          ht_now_ms(node), 5, &left_out)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-SPAWN-UNDONE",
                 "kind=\"%s\" why=\"%s\" left_out=%u", child->kind->name, why,
                 left_out);
