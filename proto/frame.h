@@ -50,9 +50,10 @@ struct hti_frame {
     uint16_t targets;    /* of a cast to many; 0: it is none */
     uint8_t joined;      /* casts after the first: cluster/outbox/run.h */
     bool grows : 1; /* casts may join it until it leaves the outbox's queue */
-    bool is_paced : 1;  /* it counts against its pair: cluster/outbox/pace.h */
-    bool ends_wait : 1; /* a reply or an exit: a full mailbox must get it */
-    bool is_listed : 1; /* a cast to many, by cluster/route/lists.h */
+    bool is_paced : 1;   /* it counts against its pair: cluster/outbox/pace.h */
+    bool ends_wait : 1;  /* a reply or an exit: a full mailbox must get it */
+    bool is_listed : 1;  /* a cast to many, by cluster/route/lists.h */
+    bool is_charged : 1; /* a cast to many, by cluster/outbox/fanout.h */
     uint8_t bytes[];
 };
 

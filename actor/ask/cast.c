@@ -83,11 +83,11 @@ static HTI_AFTER_WAIT ht_err await_room(ht_node *node,
                                         uint64_t deadline_ns)
 {
     ht_ref full = refuser_of(node, view);
-    const struct hti_view shown = {.variant =
-                                       hti_bytes_of("room in the mailbox"),
-                                   .to_name = view->to_name,
-                                   .node = full.node,
-                                   .to = full.pid};
+    const struct hti_view shown = {
+        .variant = hti_bytes_of("room in the mailbox"),
+        .to_name = view->to_name,
+        .node = full.node,
+        .to = full.pid != HTI_PID_OF_MANY ? full.pid : 0};
     uint32_t ms = hti_ms_until(node, deadline_ns);
     struct hti_wait wait;
     struct hti_relation_key key;
@@ -461,9 +461,10 @@ static void wait_for_one(struct waiting *w, uint64_t pid)
     add_result(w, cast_by(w->node, &w->view, w->deadline_ns));
 }
 
-/* Waits for the actor pid, or for its link if that is 0.  Then it sends one
- * copy to all targets that have room.  Returns how many are still to be waited
- * for, which are at the start of `to`. */
+/* Waits for the actor pid, or for its link with HTI_PID_OF_MANY.  Then it sends
+ * one copy to all targets that have room.  Returns how many are still to be
+ * waited for, which are at the start of `to`.  After a timeout only the usual
+ * limits apply, so the limit for broadcasts never makes a cast fail. */
 static size_t
 wait_and_share(struct waiting *w, uint64_t pid, ht_ref *to, size_t count)
 {
@@ -494,7 +495,7 @@ static void wait_for_node(struct waiting *w, ht_ref *to, size_t count)
 
     w->view.node = to->node;
     if (shares) {
-        count = wait_and_share(w, 0, to, count);
+        count = wait_and_share(w, HTI_PID_OF_MANY, to, count);
     }
     while (shares && count > 1 && !lacks_stack(w->node)) {
         size_t before = count;
@@ -516,7 +517,7 @@ static ht_err broadcast_by(ht_node *node,
                            uint64_t deadline_ns)
 {
     struct hti_broadcast sent =
-        offer_to_many(node, *view, HTI_PUSH_WITHIN_LIMITS, to, count);
+        offer_to_many(node, *view, HTI_PUSH_WITHIN_FANOUT, to, count);
     struct waiting w = {node, *view, deadline_ns, result_of(sent)};
 
     for (size_t at = 0, n; at < sent.busy; at += n) {
@@ -675,7 +676,7 @@ ht_err hti_dest_offer_all(ht_node *node,
     count = busy->len / sizeof(*refs);
     sent = is_last
                ? hti_broadcast(node, view, refs, count)
-               : offer_to_many(node, view, HTI_PUSH_WITHIN_LIMITS, refs, count);
+               : offer_to_many(node, view, HTI_PUSH_WITHIN_FANOUT, refs, count);
     busy->len = sent.busy * sizeof(*refs);
     if (sent.busy > 0 && is_last) {
         view.node = refs->node;

@@ -107,6 +107,10 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
         if (slice.is_last) {
             hti_pace_popped(&link->pace, slice.frame);
         }
+        if (slice.is_last && slice.frame->is_charged) {
+            hti_fanout_written(&link->fanout, hti_fanout_charge(slice.frame),
+                               out->end, out->end + slice.head_len + slice.len);
+        }
         if (slice.is_last && slice.frame->is_listed) {
             hti_lists_popped(link, slice.frame);
             end = MIN(end, out->end + room(link));
@@ -114,6 +118,10 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
         if (take(out, &slice) != HT_OK) {
             return HT_ENOMEM;
         }
+    }
+    if (link->outlives && hti_fanout_needs_ack(&link->fanout) &&
+        link->asked_ack_bytes != 1 && !atomic_load(&link->is_closing)) {
+        hti_link_acknowledge(link); /* That frame carries the request. */
     }
     if (out->end < end && out->end - link->peer_has < link->asked_ack_bytes) {
         hti_thin_idle(&link->window.thin);
@@ -131,6 +139,11 @@ static void drained(struct hti_link *link)
             hti_rt_writable(link->cluster->node, (ht_ref){link->handle, pid});
         }
     }
+    if (link->fanout.is_awaited && !hti_fanout_is_full(&link->fanout)) {
+        link->fanout.is_awaited = false;
+        hti_rt_writable(link->cluster->node,
+                        (ht_ref){link->handle, HTI_PID_OF_MANY});
+    }
     if (atomic_load(&link->is_awaited)) {
         hti_router_drained(link);
     }
@@ -143,6 +156,7 @@ static void forget(struct hti_link *link, uint64_t end)
 
     hti_stream_forget(&link->out, end);
     hti_outbox_forget(link->outbox, (size_t)(link->out.begin - begin));
+    hti_fanout_arrived(&link->fanout, end);
     drained(link);
 }
 
@@ -269,6 +283,8 @@ static uint64_t kernel_rtt_ns(const struct hti_link *link)
 void hti_link_set_rtt(struct hti_link *link)
 {
     link->window.rtt_ns = hti_trip_ns(&link->trip, kernel_rtt_ns(link));
+    hti_fanout_set_rtt(&link->fanout, link->window.rtt_ns,
+                       link->cluster->config.outbox_bytes_max);
 }
 
 /* Lets the link write again if its probe has just ended. */

@@ -187,7 +187,9 @@ ht_err hti_resume_judge(struct hti_link *new_link,
 static uint64_t wanted_ack_bytes(const struct hti_link *link)
 {
     uint64_t most = hti_outbox_cast_limit(link->outbox) / 8;
-    uint64_t wanted = hti_window_ack_bytes(&link->window);
+    uint64_t wanted = hti_fanout_needs_ack(&link->fanout)
+                          ? 1
+                          : hti_window_ack_bytes(&link->window);
 
     return wanted < most ? wanted : most;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "actor/state/thread.h"
 #include "base/data/bytes.h"
 #include "base/data/table.h"
 #include "cluster/route/route.h"
@@ -47,6 +48,28 @@ static unsigned number_at(ht_bytes numbers, size_t at)
 {
     return (unsigned)hti_get_le((const uint8_t *)numbers.data + at,
                                 HTI_LIST_NUMBER_BYTES);
+}
+
+ht_err hti_route_push_shared(const struct hti_route *route,
+                             struct hti_frame *frame,
+                             size_t targets,
+                             enum hti_room room)
+{
+    uint64_t charge;
+    ht_err err;
+
+    if (frame == NULL) {
+        return HT_ENOMEM;
+    }
+    frame->targets = (uint16_t)MIN(targets, UINT16_MAX);
+    frame->is_charged = hti_sender_waits;
+    charge = hti_fanout_charge(frame);
+    route->link->fanout.charged += charge;
+    err = hti_route_push_inside(route, frame, room);
+    if (err != HT_OK) {
+        route->link->fanout.charged -= charge;
+    }
+    return err;
 }
 
 /* ---- the sender, with link->lists_lock ---------------------------------- */
@@ -201,10 +224,9 @@ static ht_err push(const struct hti_route *route,
 
         if (frame != NULL) {
             frame->is_listed = true;
-            frame->targets =
-                (uint16_t)MIN(pids.len / HTI_PID_BYTES, UINT16_MAX);
         }
-        err = hti_route_push_inside(route, frame, room);
+        err =
+            hti_route_push_shared(route, frame, pids.len / HTI_PID_BYTES, room);
     }
     if (err != HT_OK) {
         (void)release(route->link, cast.to_lists);

@@ -34,6 +34,12 @@ static inline bool hti_has_lists(const struct hti_link *link)
     return link->outlives && (link->capabilities & HTI_CAP_LISTS) != 0;
 }
 
+/* Works like hti_route_push_inside() for a cast to so many targets, with or
+ * without lists.  A sender that can wait is charged (outbox/fanout.h). */
+ht_err hti_route_push_shared(const struct hti_route *route,
+                             struct hti_frame *frame,
+                             size_t targets,
+                             enum hti_room room);
 /* Queues a cast to the ascending pids, for all of them or for none.  Any thread
  * that is inside the route may call this.  Fails as hti_outbox_push() does, or
  * with HT_ENOMEM.  HT_EUNSUPPORTED: too many lists are in use, so the cast has

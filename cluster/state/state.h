@@ -32,6 +32,7 @@
 #include "base/data/backoff.h"
 #include "base/data/stream.h"
 #include "cluster/cluster.h"
+#include "cluster/outbox/fanout.h"
 #include "cluster/outbox/outbox.h"
 #include "cluster/outbox/pace.h"
 #include "cluster/outbox/trip.h"
@@ -417,6 +418,7 @@ struct hti_link {
     bool takes_backlog; /* it has taken some of that since the last tick */
 
     struct hti_pace pace;
+    struct hti_fanout fanout;
     _Atomic unsigned refs;
     _Atomic bool is_closing;
     _Atomic bool is_awaited; /* actors wait until it takes messages */

@@ -218,6 +218,34 @@ static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
     return send_to_one(arg, &record, node, view);
 }
 
+/* A sender that can wait is charged for each target, as on a link
+ * (cluster/outbox/fanout.h).  The parent's pause would come too late for all
+ * that fits into the connection, so the process begins that pause itself. */
+static ht_err send_to_many(struct hti_uplink *uplink,
+                           struct hti_record *record,
+                           uint64_t node,
+                           const struct hti_view *view)
+{
+    const ht_ref many = {hti_handle_up(uplink, node), HTI_PID_OF_MANY};
+    size_t size = HTI_RECORD_HEAD_BYTES + view->variant.len + view->args.len;
+    bool pauses = hti_sender_waits &&
+                  uplink->node->parent_level >= HTI_LEVEL_OF_FANOUT &&
+                  (uplink->fanout += hti_record_pids(record) * size) >=
+                      HTI_WIRE_BYTES_BUSY / 2;
+    ht_err err;
+
+    if (pauses) {
+        uplink->fanout = 0;
+        record->flags |= HTI_AS_PAUSED;
+        hti_uplink_set_full(uplink, many, true);
+    }
+    err = send_message(uplink, record, node, view);
+    if (pauses && err != HT_OK) {
+        hti_uplink_set_full(uplink, many, false);
+    }
+    return err;
+}
+
 static size_t on_cast_many(void *arg,
                            const struct hti_view *view,
                            ht_ref *to,
@@ -233,6 +261,11 @@ static size_t on_cast_many(void *arg,
     ht_err err = pids != NULL ? admit(uplink, to->node, excess) : HT_ENOMEM;
     size_t n = 0;
 
+    if (err == HT_OK && view->push == HTI_PUSH_WITHIN_FANOUT &&
+        is_full(uplink, (ht_ref){to->node, HTI_PID_OF_MANY}, (ht_bytes){0},
+                0)) {
+        err = HT_EBUSY;
+    }
     for (size_t i = 0; err == HT_OK && i < count; i++) {
         if (!is_full(uplink, to[i], (ht_bytes){0}, 0)) {
             pids[n] = to[i].pid;
@@ -241,7 +274,7 @@ static size_t on_cast_many(void *arg,
     }
     if (n > 0) {
         record.name = (ht_bytes){pids, n * sizeof(*pids)};
-        err = send_message(uplink, &record, to->node, view);
+        err = send_to_many(uplink, &record, to->node, view);
     }
     hti_free(pids);
     *ret_why = err == HT_OK && n < count ? HT_EBUSY : err;

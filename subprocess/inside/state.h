@@ -42,6 +42,7 @@ struct hti_uplink {
     struct hti_known_node *nodes; /* some of those that are connected */
     struct hti_full *full;        /* the actors that take no messages */
     _Atomic bool has_full;
+    _Atomic uint64_t fanout; /* the charges since the last HTI_AS_PAUSED */
     /* For each index of a handle: how many links to its nodes have ended. */
     _Atomic uint32_t *downs;
     _Atomic uint32_t all_downs;

@@ -227,12 +227,17 @@ void hti_backlog_pass(struct hti_relay *relay,
     const struct backlog_key key = {node, hti_record_sender(relay, record)};
     struct hti_backlog *backlog = find(relay, key);
     struct hti_record rest = *record;
+    const ht_ref many = {node, HTI_PID_OF_MANY};
 
     if (backlog != NULL ||
         hti_relay_carry_out(relay, &rest, false) == HT_EBUSY) {
         park(relay, backlog != NULL ? backlog : open_backlog(relay, key),
              &rest);
         pause_for_backlog(relay, &rest, key);
+    }
+    if (hti_record_is_to_many(record) &&
+        ((record->flags & HTI_AS_PAUSED) != 0 || is_full(relay->node, many))) {
+        (void)start_pause(relay, many);
     }
 }
 

@@ -23,12 +23,14 @@
  * changes if the two could then misunderstand each other. */
 #define HTI_RECORDS_VERSION 1
 /* This number grows when a release understands more.  Release 0.3.0 sends 0,
- * 0.4.0 sends 1, and 0.5.0 sends 2. */
-#define HTI_RECORDS_LEVEL 3
+ * 0.4.0 sends 1, 0.5.0 sends 2, and 0.6.0 sends 3. */
+#define HTI_RECORDS_LEVEL 4
 /* From this level on, a process knows ht_send_vouched(). */
 #define HTI_LEVEL_OF_VOUCHING 2
 /* From this level on, a parent knows HTI_RECORD_WANT_LINKS. */
 #define HTI_LEVEL_OF_WANT_LINKS 3
+/* From this level on, a parent knows HTI_AS_PAUSED. */
+#define HTI_LEVEL_OF_FANOUT 4
 
 /* The longest part of a record, which is also the longest message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)
@@ -153,6 +155,9 @@ enum hti_record_kind {
 #define HTI_AS_RESTRICTED 64u
 /* The flags that carry the HT_RESTRICT_* bits of a message. */
 #define HTI_AS_RESTRICTION(bits) ((uint16_t)((bits) << 8))
+/* Up: after this cast to many, the process has begun a pause for
+ * HTI_PID_OF_MANY on that node, which the parent must end. */
+#define HTI_AS_PAUSED 128u
 /* The flags of a reply that is an error. */
 #define HTI_AFTER_END 1u /* up: its callee has ended */
 #define HTI_REFUSED   2u /* down: the call has reached no mailbox */

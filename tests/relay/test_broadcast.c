@@ -88,7 +88,7 @@ static ht_err cast_and_wait(ht_actor *self, void *arg)
     while (sender.casts < sender.wanted && sender.result == HT_OK) {
         sender.result = ht_cast_wait(sender.node, &crew, "Next", news, BYTES);
         news[0] = ++sender.casts;
-        CHECK_OK(ht_sleep(self, 1));
+        (void)!ht_sleep(self, 1); /* The end of a test may cancel it. */
     }
     return HT_OK;
 }
@@ -177,6 +177,19 @@ TEST(test_casts_that_wait_for_the_link_stay_one_copy)
         CHECK_OK(sender.result);
         check_members_from(0, 30);
         assert_int_equal(copies_sent(), 30);
+        scene_stop();
+    }
+}
+
+/* Each cast is 12 MB for the mailboxes, although the link has room for ten. */
+TEST(test_only_a_waiting_sender_is_charged_for_each_member)
+{
+    for (enum place from = PARENT; from <= SHOP; from++) {
+        start(from, 0);
+        pipe_stall(scene.parent, scene.remote, true);
+        start_waiting_casts(3);
+        assert_int_equal(sender.casts, 1);
+        CHECK_OK(ht_cast_to(sender.node, &crew, "Any", news, BYTES));
         scene_stop();
     }
 }
