@@ -66,6 +66,7 @@ PARTS = (Part("entities", data.check_entities, lambda release: release.has_entit
              ("forms", orders.check_forms), ("exports", orders.check_exports), ("copies", orders.check_copies),
              ("kinds", actors.check_kinds), ("carried", actors.check_carried))),
          *(Part(name, check, lambda release: release.is_0_5_or_later) for name, check in (
+             *ordinary.PLACED.items(),
              ("traits", orders.check_traits), ("attached", wire.check_attached), ("children", wire.check_children),
              ("newest", losses.check_newest_file), ("lost", losses.check_lost_member), ("lists", mixed.check_lists))),
          Part("answers", answers.check),
