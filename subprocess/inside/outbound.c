@@ -228,9 +228,10 @@ static ht_err send_to_many(struct hti_uplink *uplink,
 {
     const ht_ref many = {hti_handle_up(uplink, node), HTI_PID_OF_MANY};
     size_t size = HTI_RECORD_HEAD_BYTES + view->variant.len + view->args.len;
+    uint64_t charge = hti_record_pids(record) * size;
     bool pauses = hti_sender_waits &&
                   uplink->node->parent_level >= HTI_LEVEL_OF_FANOUT &&
-                  (uplink->fanout += hti_record_pids(record) * size) >=
+                  atomic_fetch_add(&uplink->fanout, charge) + charge >=
                       HTI_WIRE_BYTES_BUSY / 2;
     ht_err err;
 
