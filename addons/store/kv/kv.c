@@ -37,6 +37,9 @@ struct ht_kv {
     struct hts_table table;
     struct hts_kv_member member;
     ht_ref front_ref;
+    /* The term whose lead it has handed over.  Its status may still show it as
+     * the leader, and a second request would depose its successor. */
+    uint64_t handed_term;
 };
 
 /* Fills in the store's defaults that depend on the memory.  raft.c fills in
@@ -155,10 +158,11 @@ static void count_staying(const ht_peer_info *peer, void *arg)
     }
 }
 
-void hts_kv_hand_over_lead(ht_raft *raft, uint32_t timeout_ms)
+void hts_kv_hand_over_lead(ht_kv *kv, uint32_t timeout_ms)
 {
     Hardtack__Raft__NodeRequest anybody = HARDTACK__RAFT__NODE_REQUEST__INIT;
-    ht_node *node = ht_raft_node(raft);
+    ht_node *node = kv->node;
+    ht_raft *raft = kv->raft;
     struct succession s = {.staying = 0};
     ht_args args = HT_ARGS_INIT;
     ht_reply reply = {0};
@@ -166,9 +170,10 @@ void hts_kv_hand_over_lead(ht_raft *raft, uint32_t timeout_ms)
     ht_raft_status_get(raft, &s.status);
     ht_peer_each(node, count_staying, &s);
     if (s.status.role != HT_RAFT_LEADER || s.staying == 0 || timeout_ms == 0 ||
-        !ht_may_wait(node)) {
+        s.status.term == kv->handed_term || !ht_may_wait(node)) {
         return;
     }
+    kv->handed_term = s.status.term;
     ht_args_message(&args, &anybody.base);
     if (ht_args_call_wait(node, ht_raft_ref(raft), "RaftTransfer", &args,
                           timeout_ms < TRANSFER_MS ? timeout_ms : TRANSFER_MS,
@@ -182,11 +187,11 @@ void hts_kv_hand_over_lead(ht_raft *raft, uint32_t timeout_ms)
 /* The member runs until it is freed, so it may have been elected again when the
  * node's work is done. */
 static void
-on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *raft)
+on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *kv)
 {
     (void)node;
     if (step == HT_STOP_REDIRECT || step == HT_STOP_RELEASE) {
-        hts_kv_hand_over_lead(raft, timeout_ms);
+        hts_kv_hand_over_lead(kv, timeout_ms);
     }
 }
 
@@ -234,7 +239,7 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
             hts_kv_front_start(node, &config, &kv->member.own, &kv->front_ref);
     }
     if (err == HT_OK && kv->raft != NULL &&
-        ht_stop_hook_add(node, on_stop, kv->raft) == HT_ENOMEM) {
+        ht_stop_hook_add(node, on_stop, kv) == HT_ENOMEM) {
         err = HT_ENOMEM;
     }
     if (err != HT_OK) {
@@ -268,7 +273,7 @@ void ht_kv_free(ht_kv *kv)
     if (kv == NULL || !ht_node_let_work(kv->node, 0)) {
         return;
     }
-    ht_stop_hook_remove(kv->node, on_stop, kv->raft);
+    ht_stop_hook_remove(kv->node, on_stop, kv);
     end_actor(kv->node, kv->front_ref, NULL);
     end_actor(kv->node, kv->table.ref, &kv->table.running);
     ht_metrics_remove(kv->node, &kv->member);

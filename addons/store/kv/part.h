@@ -21,6 +21,6 @@ bool hts_kv_table_is_up(const ht_kv *kv);
 
 /* If this member leads, lets another one lead, and blocks for at most
  * timeout_ms.  Otherwise the others would wait until they miss their leader. */
-void hts_kv_hand_over_lead(ht_raft *raft, uint32_t timeout_ms);
+void hts_kv_hand_over_lead(ht_kv *kv, uint32_t timeout_ms);
 
 #endif /* HTS_KV_PART_H */
