@@ -21,19 +21,16 @@ static bool has_handed_over(ht_actor *self)
     return manager->presence != HTE_LEAVING || hte_members_have_moved(manager);
 }
 
-static bool delivers_casts(struct hte_manager *manager)
+static bool has_delivered(ht_actor *self)
 {
+    struct hte_manager *manager = ht_state(self);
+
     if (manager->stop.casts == 0 || manager->casts < manager->stop.casts) {
         manager->stop.casts = manager->casts;
         manager->stop.casts_ms = hte_now(manager);
     }
-    return manager->casts > 0 &&
-           hte_now(manager) < manager->stop.casts_ms + STALL_MS;
-}
-
-static bool has_delivered(ht_actor *self)
-{
-    return !delivers_casts(ht_state(self));
+    return manager->casts == 0 ||
+           hte_now(manager) >= manager->stop.casts_ms + STALL_MS;
 }
 
 static bool has_left(ht_actor *self)
@@ -45,15 +42,11 @@ static bool has_left(ht_actor *self)
         manager->stop.keeps_last = false;
         hte_members_leave(manager);
     }
-    return manager->presence == HTE_GONE &&
-           (!manager->stop.revokes ||
-            hte_now(manager) >= manager->presence_ms + REVOKE_MS);
-}
-
-static bool log_lost_casts(ht_actor *self)
-{
-    const struct hte_manager *manager = ht_state(self);
-
+    if (manager->presence != HTE_GONE ||
+        (manager->stop.revokes &&
+         hte_now(manager) < manager->presence_ms + REVOKE_MS)) {
+        return false;
+    }
     if (manager->casts > 0) {
         ht_node_log(manager->node, HT_LOG_WARN, "HT-NODE-CUT",
                     "name=\"%s\" messages=%llu", HT_ENTITIES,
@@ -77,6 +70,5 @@ void hte_on_stop(ht_node *node,
         (void)ht_stop_await(node, manager, has_delivered, timeout_ms);
     } else if (step == HT_STOP_RELEASE) {
         (void)ht_stop_await(node, manager, has_left, timeout_ms);
-        (void)ht_stop_await(node, manager, log_lost_casts, 0);
     }
 }
