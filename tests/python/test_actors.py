@@ -455,6 +455,17 @@ class Ends(Pair):
         self.assertEqual((await call, probe.seen), (-1, list(range(-1, 200))))
         self.assertIn((await down).kind, ("shutdown", "noconnection"))
 
+    async def test_a_call_to_all_leaves_out_a_node_that_has_stopped(self):
+        node, leaves, stays = await self.node(peers=[address(self.client)], drain=1), Probe(), Probe()
+        node.spawn(leaves, groups=["all"])
+        self.server.spawn(stays, groups=["all"])
+        await until(lambda: len(self.client.members("all")) == 2)
+        call = asyncio.create_task(self.client.group("all", Probe, all=True, timeout=PATIENCE).wait(3))
+        await until(lambda: leaves.inside)
+        await node.close()
+        stays.gate.set()
+        self.assertEqual(await call, [3])
+
     async def test_a_handler_spawns_while_its_node_drains(self):
         class Spawner(Probe):
             async def work(self) -> int:

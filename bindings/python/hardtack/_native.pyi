@@ -261,6 +261,7 @@ def saved(
 def restored(bridge: Bridge, pid: int, has_failed: bool, reason: bytes, /) -> None:
     """Answers the event RESTORE."""
 
+def has_left(bridge: Bridge, instance: bytes, pid: int, /) -> bool: ...
 def members(bridge: Bridge, group: str, /) -> list[tuple[bytes, int]]: ...
 def membership(
     bridge: Bridge,

@@ -253,7 +253,15 @@ class Broadcast:
             for found, part in self._target.by_service(instance, pids).items()
         ]
         await self._send_to(parts)
-        return [self._results.get(row) for row in rows]
+        return [self._results.get(row) for row in rows if row not in self._results or not self._has_left(row)]
+
+    def _has_left(self, row: tuple[bytes, int]) -> bool:
+        """Whether the member's error means only that its node has stopped in order."""
+        result = self._results[row]
+        if not isinstance(result, errors.Error) or result.code not in ("HT_ENOPROC", "HT_ENOCONN"):
+            return False
+        with translated():
+            return _native.has_left(self._target.link.bridge, *row)
 
     async def _send_to(self, parts: list[tuple[bytes, list[int], ServiceType | None]]) -> None:
         """All messages to described members leave in the loop's next round, so that later tasks do not overtake them."""

@@ -12,6 +12,7 @@
 #include "actor/fail.h"
 #include "actor/runtime.h"
 #include "actor/send/absence.h"
+#include "actor/state/peer_state.h"
 #include "base/data/bytes.h"
 #include "base/text/term_mark.h"
 #include "base/text/utf8.h"
@@ -653,6 +654,24 @@ PyObject *htpy_membership(PyObject *module, PyObject *args)
                 : ht_group_leave(bridge->node, scope, group, ref);
     htpy_leave(bridge);
     return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}
+
+PyObject *htpy_has_left(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    struct htpy_far_ref far;
+    bool has_left;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&y#K", htpy_to_bridge, &bridge, &far.instance,
+                          &far.len, &far.pid) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    has_left =
+        hti_peer_has_left(bridge->node, htpy_ref_in(bridge->node, far).node);
+    htpy_leave(bridge);
+    return PyBool_FromLong(has_left);
 }
 
 static PyObject *list_members(ht_node *node, const char *group)
