@@ -215,6 +215,25 @@ TEST(test_who_is_cut_off_knows_it)
     pipe_free(w);
 }
 
+TEST(test_a_client_that_connects_later_is_told)
+{
+    struct pipe_world *w = pipe_new(1);
+    struct pipe_node *a =
+        pipe_start(w, "a", &(struct pipe_opts){.hidden = true});
+    struct pipe_node *b = pipe_start(w, "b", NULL);
+    struct pipe_node *c = pipe_start(w, "c", NULL);
+    struct probe on_b = {0}, on_c = {0};
+
+    join(b, &on_b);
+    join(c, &on_c);
+    hti_cluster_leave(b->cluster, 5000, "upgrade");
+    CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
+    CHECK_OK(pipe_connect(a, "c:1", NULL, false, NULL, NULL));
+    pipe_settle(w);
+    CHECK(links(a, b) == 1 && picks(a, &on_c) && finds(a, c));
+    pipe_free(w);
+}
+
 static void count_peer(const ht_peer_info *info, void *arg)
 {
     unsigned *count = arg;

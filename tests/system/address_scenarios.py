@@ -69,6 +69,18 @@ def global_names(scene):
 
 
 @scenario
+def a_stop_releases_the_global_name_of_a_subprocess(scene):
+    def is_held():
+        return store.run("kv", "get", "hardtack/names/lasting", "--json", code=None).code == 0
+
+    store = scene.node("store", "--kv-directory", "store", "--kv-bootstrap")
+    holder = scene.node("holder", "--isolate", "--load", scene.plugin("global") + ":lasting", "--connect", store.address())
+    until("the name is held", is_held)
+    holder.stop()
+    until("the name is free", lambda: not is_held())
+
+
+@scenario
 def name_before_entity(scene):
     hosts = Hosts(scene, size=1)
     host = hosts.nodes[1]

@@ -4,6 +4,7 @@
 #include <hardtack/kv.h>
 #include <hardtack/plugin.h>
 #include <stdio.h>
+#include <string.h>
 
 static char name[64];
 
@@ -32,6 +33,12 @@ static ht_err start(ht_node *node, const char *args)
     static const ht_behavior behavior = {.init = claim, .handle = handle};
 
     (void)snprintf(name, sizeof(name), "%s", args);
+    /* The lease of this name does not expire during a test. */
+    if (strcmp(name, "lasting") == 0 &&
+        ht_global_start(node, &(ht_global_config){.lease_ms = 600000}) !=
+            HT_OK) {
+        return HT_EFAILED;
+    }
     return ht_spawn(
         node, &(ht_actor_spec){.behavior = &behavior, .waits = true}, NULL);
 }
