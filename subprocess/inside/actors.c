@@ -12,6 +12,7 @@
 #include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/run/adjust.h"
+#include "actor/run/work.h"
 #include "actor/state/slot.h"
 #include "subprocess/inside/state.h"
 
@@ -156,7 +157,7 @@ void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
 {
     const ht_actor *a = hti_actor_find(uplink->node, pid);
 
-    if (a != NULL && hti_slot_is_idle(a)) {
+    if (a != NULL && hti_slot_work(a) == 0 && !a->busy) {
         (void)hti_actor_control(uplink->node, pid, HTI_CONTROL_STOP,
                                 HT_EXIT_SHUTDOWN, HTI_NODE_STOPS);
     }

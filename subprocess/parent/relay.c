@@ -192,7 +192,8 @@ static void advance(struct hti_relay *relay)
     if (relay->phase == HTI_RELAY_RETIRED) {
         hti_relief_step(relay);
     }
-    if (relay->phase == HTI_RELAY_RETIRED && is_drained(relay)) {
+    if (relay->phase == HTI_RELAY_RETIRED && is_drained(relay) &&
+        hti_relief_finish(relay)) {
         relay->phase = HTI_RELAY_DRAINED;
         relay->config.ops->drained(relay->config.arg);
     }

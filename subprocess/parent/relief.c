@@ -9,12 +9,20 @@
  * member of a group stays until a successor has joined.
  *
  * A group that has only one member is empty while that restarts.  So that
- * member stays in the group until it is stopped. */
+ * member stays in the group until it is stopped.
+ *
+ * A child with a name serves until the process has no work.  The peers are then
+ * told that the name is gone, and it is stopped when their casts have arrived.
+ */
+#include "actor/registry/directory.h"
 #include "actor/registry/guests.h"
 #include "subprocess/parent/state.h"
 
 /* No child stays in a group for longer, since its successor may never come. */
 #define STAY_MS_MAX 5000
+/* A silent peer keeps the names of the children absent for at most this long.
+ */
+#define SILENCE_MS 200
 
 /* The successor of a carried actor has taken its place already. */
 bool hti_relief_applies(ht_node *node, uint64_t pid)
@@ -105,4 +113,46 @@ void hti_relief_step(struct hti_relay *relay)
         relieve(relay, s, now_ms >= relay->retired_ms + STAY_MS_MAX);
     }
     pthread_mutex_unlock(&dir->lock);
+}
+
+static bool is_named_child(ht_node *node, const struct hti_stand_in *s)
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    return s->is_far_child && !s->ended &&
+           hti_directory_name(node->directory, s->pid, name)[0] != '\0';
+}
+
+bool hti_relief_finish(struct hti_relay *relay)
+{
+    ht_node *node = relay->node;
+    struct hti_flush *flush = &relay->relief_flush;
+    bool has_named = false;
+    struct hti_stand_in *s;
+
+    if (!relay->replaced || node->remote == NULL ||
+        node->remote->flush == NULL) {
+        return true;
+    }
+    for (s = relay->stand_ins; s != NULL; s = s->hh.next) {
+        if (is_named_child(node, s)) {
+            has_named = true;
+            if (flush->round == 0) {
+                hti_directory_hide_names(node->directory, s->pid);
+                *flush = (struct hti_flush){.told_ms = ht_now_ms(node),
+                                            .silence_ms = SILENCE_MS};
+            }
+        }
+    }
+    if (has_named && !node->remote->flush(node->remote_arg, flush)) {
+        return false;
+    }
+    for (s = relay->stand_ins; s != NULL; s = s->hh.next) {
+        if (is_named_child(node, s) && s->actor->load == 0) {
+            (void)hti_wire_send(
+                &relay->wire,
+                &(struct hti_record){.kind = HTI_RECORD_RETIRE, .pid = s->pid});
+        }
+    }
+    return true;
 }

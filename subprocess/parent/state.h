@@ -122,9 +122,10 @@ struct hti_relay {
     struct hti_backlog *backlogs;
     size_t backlog_bytes;
     struct hti_pause *pauses;
-    uint32_t pause_ms;      /* until the backlogs are tried again */
-    uint64_t relief_due_ms; /* when hti_relief_step() has work again */
-    bool is_relieving;      /* a group may still send to one of its children */
+    uint32_t pause_ms;             /* until the backlogs are tried again */
+    struct hti_flush relief_flush; /* see hti_relief_finish() */
+    uint64_t relief_due_ms;        /* when hti_relief_step() has work again */
+    bool is_relieving; /* a group may still send to one of its children */
 
     /* A later process has its names.  (directory) */
     bool replaced;
@@ -337,6 +338,9 @@ bool hti_relief_applies(ht_node *node, uint64_t pid);
 /* Goes on replacing the children of a retired process, and sets its
  * is_relieving.  The relay's lock must be held. */
 void hti_relief_step(struct hti_relay *relay);
+/* Takes the last step, when the process has no work.  Returns false while the
+ * casts to its named children may be on their way. */
+bool hti_relief_finish(struct hti_relay *relay);
 
 /* ---- open_calls.c: calls that the process must answer ------------------- */
 

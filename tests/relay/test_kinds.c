@@ -12,7 +12,7 @@
 
 /* What the children of all places have done. */
 static struct {
-    unsigned started, living;
+    unsigned started, living, casts;
     ht_node *node; /* of the latest */
     ht_ref ref, spawner;
     uint64_t deputy; /* the pid of its spawner, if a supervisor has it */
@@ -108,6 +108,7 @@ static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     if (strcmp(ht_msg_variant(msg), "Keep") == 0) {
         return ht_call_watch(self, call, ignore_change, NULL, NULL);
     }
+    children.casts += call.id == 0;
     (void)ht_reply_ok(self, call, args.data, args.len);
     return HT_OK;
 }
@@ -795,6 +796,37 @@ TEST_WITH(test_a_group_of_children_answers_throughout_an_upgrade,
     pipe_process_stop(old);
     run(100);
     CHECK(children.started == 6 && children.living == 3);
+}
+
+TEST_WITH(test_an_upgrade_loses_no_cast_to_a_named_child, two_nodes, stop_scene)
+{
+    const ht_child_spec named = {
+        .remote = &(ht_remote_spec){.kind = "worker", .name = "named"}};
+    struct pipe_process *old = scene.processes[SHOP];
+    unsigned accepted = 0;
+
+    (void)witness_at(&a, REMOTE, NULL);
+    place_b = SHOP;
+    offer(0);
+    CHECK_OK(ht_supervisor_start(
+        a.node, &(ht_supervisor_spec){.children = &named, .children_count = 1},
+        NULL));
+    run(100);
+    pipe_set_latency(scene.world, 10);
+    scene.processes[SHOP] =
+        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+    offer_at(SHOP, (ht_kind_spec){0});
+    pipe_process_promote(scene.processes[SHOP]);
+    for (unsigned i = 0; i < 500 && !old->drained; i++) {
+        accepted += ht_cast_to(a.node, &(ht_dest){.name = "named"}, "Note",
+                               NULL, 0) == HT_OK;
+        run(1);
+    }
+    CHECK(old->drained && accepted > 0);
+    pipe_process_stop(old);
+    run(300);
+    assert_int_equal(children.casts, accepted);
+    CHECK(children.started == 2 && children.living == 1);
 }
 
 /* The confirmation goes to the new process, which does not have the child. */
