@@ -142,8 +142,7 @@ static void move_if_due(ht_actor *self)
     ht_node *node = self->node;
     ht_ref other;
 
-    if (d->may_move && !d->is_moving && d->stop_text == NULL &&
-        node->hands_over_until_ms == 0 &&
+    if (d->may_move && d->stop_text == NULL && node->hands_over_until_ms == 0 &&
         hti_peer_has_left(node, d->child.node) &&
         ht_group_pick(node, HT_SCOPE_KINDS, d->spec->kind, false, &other) ==
             HT_OK &&
