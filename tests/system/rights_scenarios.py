@@ -8,6 +8,7 @@ through a gateway of its own, where everybody is an administrator.  So only its 
 import json
 from dataclasses import dataclass, field
 
+import pytest
 from harness import contains, equal, named_scenario, until, web
 from harness.entities import Postgres
 
@@ -126,6 +127,27 @@ def check_store(caller, store, since):
         caller.expect(False, store, "Del", {"prefix": "hard"})
 
 
+def watch_all(hub, headers, since):
+    """Returns a client that watches all keys, and whether it was told of the record."""
+    client, keys = web.WebSocket(hub.gateway, headers=headers), set()
+    client.send(type="call", to="hardtack.kv", method="Watch", msg_id="1", payload={"prefix": "", "from_revision": since, "client": True})
+    while "zebra" not in keys:
+        keys |= {event["kv"]["key"] for event in client.get()["payload"].get("events", [])}
+    return client, RECORD in keys
+
+
+def check_watches(cluster, hub, since):
+    customer = cluster.login("customer")
+    client, has_seen = watch_all(hub, customer, since)
+    equal(has_seen, False)
+    client.close()
+    client, has_seen = watch_all(hub, cluster.login("boss"), since)
+    equal(has_seen, True)
+    client.send(type="login", token=customer["Authorization"].split()[1])
+    with pytest.raises(web.Closed, match="1008"):
+        list(iter(client.get, None))
+
+
 class Cluster:
     def __init__(self, scene, certified):
         self.scene, self.certified = scene, certified
@@ -151,7 +173,7 @@ class Cluster:
         return f"[role {name}]\ncookie_file = {name}\nnames = {name}@*\n[allow {name}]\nrole = {name}\ntargets = {targets}\n"
 
     def login(self, name):
-        token = self.scene.run("token", "issue", "--key-file", "token.key", "--user", name, "--claim", "role=" + name).out.strip()
+        token = self.scene.run("token", "issue", "--key-file", "token.key", "--user", "ann", "--claim", "role=" + name).out.strip()
         return {"Authorization": "Bearer " + token}
 
     def start_servers(self, on_postgres):
@@ -177,6 +199,7 @@ def each_caller_on_each_path(scene, certified, on_postgres):
         check_paths(Caller(name, hub.gateway, *rights, headers))
         for node in hub, far:
             check_store(Caller(name, node.gateway, *rights, headers), "hardtack.kv", since)
+    check_watches(cluster, hub, since)
 
     for name, (targets, administers, has_records) in NODES.items():
         role = name if targets and not certified else ""
@@ -188,7 +211,7 @@ def each_caller_on_each_path(scene, certified, on_postgres):
         if name != "neighbour":
             check_store(caller, "hardtack.kv", since)
 
-        caller.headers = cluster.login("ann")
+        caller.headers = cluster.login("customer")
         for target in "near", "near-entity/1", "sub-entity/1", "far-entity/1":  # The last is reached by a detour.
             caller.expect(name != "device", target, "HasUser", "")
         row = next(row for row in hub.run("nodes", "--json").json() if row["name"] == node.full)

@@ -122,7 +122,8 @@ struct gw_client {
 
     struct gw_reach *reach; /* for /openapi.json; NULL: it is not being made */
 
-    char *watched;            /* the store that sends it changes; NULL: none */
+    char *watched;        /* the store that sends it changes; NULL: none */
+    bool watches_records; /* Those changes may include records of entities. */
     ht_timer_id rights_timer; /* 0: not set */
 };
 

@@ -341,6 +341,15 @@ static bool has_something(const struct gw_client *client)
     return !RB_EMPTY(&client->subs) || client->watched != NULL;
 }
 
+static bool may_use_records(const struct gw_client *client, const char *store)
+{
+    ht_target target;
+    const char *node =
+        ht_target_parse(&target, store) == NULL ? target.node : "";
+
+    return (gw_restriction(client, node) & HT_RESTRICT_RECORDS) == 0;
+}
+
 ht_err gw_rights_use(struct gw_client *client,
                      const ht_target *target,
                      const char *address,
@@ -354,6 +363,7 @@ ht_err gw_rights_use(struct gw_client *client,
         return gw_fail(reason, HT_EARGS,
                        "a watch needs a WebSocket; see Changes");
     }
+    client->watches_records |= may_use_records(client, address);
     if (client->watched != NULL) {
         return strcmp(client->watched, address) == 0
                    ? HT_OK
@@ -411,6 +421,10 @@ void gw_rights_review(struct gw_client *client)
     if (client->watched != NULL &&
         gw_may(client, HTI_SEND, client->watched, "Watch", reason) != HT_OK) {
         gw_client_close(client, GW_CLOSE_POLICY, reason);
+    } else if (client->watched != NULL && client->watches_records &&
+               !may_use_records(client, client->watched)) {
+        gw_client_close(client, GW_CLOSE_POLICY,
+                        "the right to the records of entities has ended");
     }
 }
 
