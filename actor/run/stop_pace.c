@@ -10,6 +10,9 @@
 /* A measurement lasts for this share of the time that is left, so that a few
  * slow siblings do not cost thousands of quick ones their order. */
 #define MEASURED_SHARE 8
+/* Batches aim at this share of the time that is left.  Half of the whole time
+ * may have gone, and the oldest sibling and the levels above must stop too. */
+#define BATCHES_SHARE 8
 
 /* Counts a step, and sets each_ms if that completes a measurement.  One slow
  * sibling says little about the others, so the slowest step counts only if two
@@ -34,9 +37,7 @@ measure(struct hti_stop_pace *pace, uint64_t took_ms, uint64_t left_ms)
 }
 
 /* Returns the size of batch with which the oldest and its younger siblings end
- * in time.  The oldest is often of another sort, and counts as half a step.
- * Larger batches aim at half of the time, because the levels above these
- * siblings must stop too. */
+ * in time.  The oldest is often of another sort, and counts as half a step. */
 static size_t
 batch_for(size_t batch, size_t younger, double each_ms, uint64_t left_ms)
 {
@@ -45,7 +46,7 @@ batch_for(size_t batch, size_t younger, double each_ms, uint64_t left_ms)
     if (((double)steps + 0.5) * each_ms <= (double)left_ms) {
         return batch;
     }
-    steps = (size_t)((double)left_ms / 2 / each_ms);
+    steps = (size_t)((double)left_ms / BATCHES_SHARE / each_ms);
     return howmany(younger, MAX(steps, 1));
 }
 

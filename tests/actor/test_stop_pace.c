@@ -225,6 +225,13 @@ TEST(test_a_wide_tree_ends_in_time)
           IN_BATCHES);
 }
 
+TEST(test_batches_leave_time_for_a_slow_oldest_child)
+{
+    leaves[0].takes_ms = 10000;
+    plan(400, 100);
+    stops(flat_tree(), DRAIN_MS, IN_BATCHES);
+}
+
 TEST(test_the_branches_of_one_actor_end_in_time)
 {
     plan(400, 100);
