@@ -129,9 +129,10 @@ void hti_log_failed_cast(ht_actor *a,
     unsigned left_out;
 
     if (!is_of_library(a) &&
-        hti_log_allow_for(&node->failed_casts_limit,
-                          reason_of(a, a->served->variant, err),
-                          ht_now_ms(node), FAILURES_MAX, &left_out)) {
+        hti_log_allow_for(
+            &node->failed_casts_limit,
+            hti_log_reason(reason_of(a, a->served->variant, err), reason, NULL),
+            ht_now_ms(node), FAILURES_MAX, &left_out)) {
         hti_log(&node->log, HT_LOG_WARN, id,
                 "err=%s text=%s pid=%llu method=%s left_out=%u actor=\"%s\"",
                 ht_errname(err), reason, (unsigned long long)a->self_pid,

@@ -2,6 +2,8 @@
 /* The log says what is wrong with a struct that is refused. */
 #include <hardtack.h>
 
+#include "actor/send/failure.h"
+#include "actor/state/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -132,6 +134,34 @@ TEST(test_subscribers_that_ignore_a_topic_log_a_line_a_minute)
     CHECK_OK(ht_cast(host.node, ref, "Other", NULL, 0));
     host_run(&host);
     assert_int_equal(lines, 4);
+    host_free(&host);
+}
+
+static ht_err fail_with_args(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)call;
+    self->served = msg;
+    hti_log_failed_cast(self, "HT-CAST-FAILED", HT_EFAILED,
+                        ht_msg_args(msg).data);
+    self->served = NULL;
+    return HT_OK;
+}
+
+TEST(test_a_failed_cast_with_a_new_text_is_logged_at_once)
+{
+    static const ht_behavior printer = {.handle = fail_with_args};
+    ht_ref ref;
+
+    start();
+    CHECK_OK(ht_spawn(host.node, &(ht_actor_spec){.behavior = &printer}, &ref));
+    for (unsigned second = 0; second <= 40; second++) {
+        const char *text = second < 40 ? "no ink" : "on fire";
+
+        CHECK_OK(ht_cast(host.node, ref, "Print", text, strlen(text) + 1));
+        host_advance(&host, 1000);
+    }
+    assert_in_range(lines, 20, 30);
+    assert_non_null(strstr(logged, "on fire"));
     host_free(&host);
 }
 

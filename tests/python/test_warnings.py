@@ -34,6 +34,16 @@ class Broken(hardtack.Actor):
         raise KeyError("broken")
 
 
+class Shelf(hardtack.Actor):
+    def fetch(self, is_new: bool) -> None:
+        self._look_up(is_new)
+
+    def _look_up(self, is_new):
+        if is_new:
+            raise KeyError("new")
+        raise KeyError("lasting")
+
+
 class Unready(hardtack.Actor):
     def on_start(self):
         raise hardtack.Refused("no database")
@@ -101,6 +111,16 @@ class Warnings(Case):
         self.assertEqual([count for count in counts[120:] if count is not None], [59] * 3)
         with mock.patch("hardtack.logs.monotonic", return_value=300):
             self.assertIsNotNone(limit.admit("new"))
+
+    async def test_a_lasting_failure_does_not_hide_another_one_of_its_method(self):
+        node = await self.node()
+        shelf = node.actor(node.spawn(Shelf()), Shelf)
+        with self.assertLogs("hardtack", logging.ERROR) as logged:
+            for now in range(41):
+                with mock.patch("hardtack.logs.monotonic", return_value=now), self.assertRaises(hardtack.Failed):
+                    await shelf.fetch(now == 40)
+        self.assertLess(len(logged.output), 30)
+        self.assertIn("KeyError: 'new'", logged.output[-1])
 
     async def test_idempotent_needs_tries(self):
         node = await self.node()

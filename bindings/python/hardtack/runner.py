@@ -493,7 +493,7 @@ class Runner:
         if is_unheard:
             level = max(level, logging.WARNING)  # No caller gets the error of a cast or a hook.
         limit = self.link.log_limits[attribute, type(error).__name__]
-        place = frames and (frames.tb_frame.f_code.co_filename, frames.tb_lineno)
+        place = frozenset((frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(frames))
         if log.isEnabledFor(level) and (left_out := limit.admit(place)) is not None:
             why = f"{reason} left_out={left_out}" if left_out else reason
             log.log(level, "%s of %s has failed: %s", attribute, self.label, why, exc_info=(type(error), error, frames))
