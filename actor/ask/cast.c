@@ -652,6 +652,16 @@ ht_err hti_dest_offer(ht_node *node,
     return err;
 }
 
+/* Returns whether the link to the target is at its limit for broadcasts. */
+static bool is_fanout_full(ht_node *node, ht_ref to)
+{
+    to.pid = HTI_PID_OF_MANY;
+    return !hti_is_local(node, to) && node->remote != NULL &&
+           node->remote->notify_writable(node->remote_arg, 0, to) == HT_EBUSY;
+}
+
+/* The caller waits for the limit for broadcasts after its cast has left.  If it
+ * waited before that, its other tasks would overtake the cast. */
 ht_err hti_dest_offer_all(ht_node *node,
                           const ht_dest *to,
                           const char *variant,
@@ -674,9 +684,16 @@ ht_err hti_dest_offer_all(ht_node *node,
     }
     refs = (void *)busy->data;
     count = busy->len / sizeof(*refs);
+    if (count == 1 && refs->pid == HTI_PID_OF_MANY) {
+        return !is_last && is_fanout_full(node, *refs) ? HT_EBUSY : HT_OK;
+    }
     sent = is_last
                ? hti_broadcast(node, view, refs, count)
-               : offer_to_many(node, view, HTI_PUSH_WITHIN_FANOUT, refs, count);
+               : offer_to_many(node, view, HTI_PUSH_WITHIN_LIMITS, refs, count);
+    if (!is_last && count > 1 && result_without_wait(sent) == HT_OK &&
+        is_fanout_full(node, *refs)) {
+        refs[sent.busy++].pid = HTI_PID_OF_MANY;
+    }
     busy->len = sent.busy * sizeof(*refs);
     if (sent.busy > 0 && is_last) {
         view.node = refs->node;

@@ -42,8 +42,9 @@ ht_err hti_dest_offer(ht_node *node,
                       const char *variant,
                       ht_bytes args,
                       bool is_last);
-/* Works like hti_dest_offer() for all targets.  busy must be empty.  After
- * HT_EBUSY, it has an ht_ref for each target that had no room. */
+/* Works like hti_dest_offer() for several targets on one node.  busy must be
+ * empty.  After HT_EBUSY, it has an ht_ref for each target of the next try.
+ * These had no room, or HTI_PID_OF_MANY stands for a wait for their link. */
 struct hti_bytes;
 ht_err hti_dest_offer_all(ht_node *node,
                           const ht_dest *dest,

@@ -72,6 +72,18 @@ class Broadcast(Pair):
         await until(lambda: len(member.seen) == 2)
         self.assertEqual(member.seen, [1, 2])
 
+    async def test_a_burst_of_tasks_keeps_its_order(self):
+        members = [Member() for _ in range(10)]
+        (ref, *_) = await self.join("burst", members)
+        crew = self.client.group("burst", Member, all=True, timeout=PATIENCE)
+        casts = [asyncio.create_task(crew.note.cast(n, bytes(10_000))) for n in range(30)]
+        for _ in range(2):
+            await asyncio.sleep(0)
+        await asyncio.gather(self.client.actor(ref, Member).note.cast(30), *casts)
+        await until(lambda: sum(len(member.seen) for member in members) == 301)
+        for member in members:
+            self.assertEqual(member.seen, sorted(member.seen))
+
     async def test_the_send_command_sends_one_copy(self):
         members = [Member() for _ in range(20)]
         await self.join("told", members)

@@ -3,6 +3,9 @@
  * a subprocess sends it or the link is full. */
 #include <hardtack/wait.h>
 
+#include "actor/ask/dest.h"
+#include "base/data/bytes.h"
+#include "subprocess/parent/state.h"
 #include "tests/relay/scene.h"
 
 enum { MEMBERS = 600, BYTES = 20000 };
@@ -192,6 +195,53 @@ TEST(test_only_a_waiting_sender_is_charged_for_each_member)
         CHECK_OK(ht_cast_to(sender.node, &crew, "Any", news, BYTES));
         scene_stop();
     }
+}
+
+/* Offers a cast to the first refs, and leaves there those of the next try. */
+static ht_err offer(size_t count, bool is_last)
+{
+    const ht_dest to = {.refs = refs, .refs_count = count, .all = true};
+    struct hti_bytes busy = {0};
+    ht_err err = hti_dest_offer_all(sender.node, &to, "Any",
+                                    (ht_bytes){news, BYTES}, is_last, &busy);
+
+    if (err == HT_EBUSY) {
+        memcpy(refs, busy.data, busy.len);
+    }
+    hti_bytes_fini(&busy);
+    return err;
+}
+
+TEST(test_an_offer_leaves_at_once_and_then_waits_for_its_charge)
+{
+    for (enum place from = PARENT; from <= SHOP; from++) {
+        start(from, 0);
+        pipe_stall(scene.parent, scene.remote, true);
+        CHECK_ERR(offer(MEMBERS, false), HT_EBUSY);
+        run(100);
+        CHECK_ERR(offer(1, false), HT_EBUSY);
+        CHECK_OK(offer(1, true));
+        pipe_stall(scene.parent, scene.remote, false);
+        run(200);
+        CHECK_OK(offer(1, false));
+        run(10);
+        check_members_from(0, 1);
+        scene_stop();
+    }
+}
+
+/* Such a process does not pause, so it would keep the account full. */
+TEST(test_an_older_subprocess_does_not_hold_up_other_senders)
+{
+    start(SHOP, 0);
+    node_at(SHOP)->parent_level = 3;
+    scene.processes[SHOP]->relay->level = 3;
+    pipe_stall(scene.parent, scene.remote, true);
+    start_waiting_casts(1);
+    sender.node = node_at(PARENT);
+    start_waiting_casts(2);
+    assert_int_equal(sender.casts, 2);
+    scene_stop();
 }
 
 static void fill_two_mailboxes(void)
