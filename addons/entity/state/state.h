@@ -491,8 +491,8 @@ static inline void hte_shards_mark(struct hte_type *type)
 /* Says who gets the answer to a pending call. */
 struct hte_caller {
     ht_call call;
-    /* The answer must be wrapped in a CallReply. */
     uint8_t restriction; /* ht_msg_restriction() */
+    /* The answer must be wrapped in a CallReply. */
     bool wrapped;
     struct hte_post *post;
     ht_ref from;
