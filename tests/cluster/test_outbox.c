@@ -12,7 +12,7 @@ static void count_wake(void *arg)
     atomic_fetch_add((_Atomic unsigned *)arg, 1);
 }
 
-#define PAIR(n) ((n) == 0 ? HTI_PAIR_CONTROL : HTI_PAIR_NAMES + (n))
+#define PAIR(n) ((n) == 0 ? HTI_PAIR_CONTROL : HTI_PAIR_BARRIER + (n))
 
 /* A frame of that payload, numbered in its first bytes. */
 static struct hti_frame *
@@ -648,7 +648,7 @@ TEST(test_producers_and_a_sleeping_loop)
         run_wait(&run);
         do {
             while (hti_outbox_pop(run.outbox, &slice)) {
-                uint64_t pair = slice.frame->pair - HTI_PAIR_NAMES;
+                uint64_t pair = slice.frame->pair - HTI_PAIR_BARRIER;
 
                 assert_int_equal(number_of(&slice), next[pair]);
                 next[pair] += slice.is_last;
