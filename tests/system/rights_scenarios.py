@@ -9,7 +9,7 @@ import json
 from dataclasses import dataclass, field
 
 import pytest
-from harness import contains, equal, named_scenario, until, web
+from harness import contains, equal, named_scenario, scenario, until, web
 from harness.entities import Postgres
 
 RECORD = "hardtack/entity-state/cart/bob"
@@ -218,3 +218,23 @@ def each_caller_on_each_path(scene, certified, on_postgres):
         equal((row["role"], row["restricted"]), (role, bool(targets)))
         contains(hub.log(), f'role="{role}" restricted={"yes" if targets else "no"}')
         node.stop()
+
+
+@scenario
+def web_rule_for_one_administrative_method(scene):
+    """The rule gives that method, and makes nobody an administrator."""
+    cluster = Cluster(scene, False)
+    requests = [("hardtack.admin", "Disconnect", {"name": "other@test"}), ("hub@test:hardtack.admin", "Stop", {"target": {"name": "nobody"}}),
+                ("hardtack.subprocesses", "Rollback", {"name": "nothing"}), ("hardtack.entities", "Move", {"type": "near-entity", "node": "hub@test"})]
+    rules = ", ".join(f"{target} method={method}" for target, method, _ in requests)
+    plugin = scene.plugin("rights")
+    hub = cluster.start("hub", f"public = near method=Administer, near-entity/*\n[clients one]\nclaim = role=one\ntargets = {rules}\n"
+                        "[clients wide]\nclaim = role=wide\ntargets = hardtack.subprocesses, hardtack.entities\n"
+                        f"[kv]\ndirectory = kv\nbootstrap = yes\n[plugin near]\npath = {plugin}\nargs = near\n"
+                        f"[subprocess sub]\nplugin = {plugin}\nargs = sub\n")
+    for name in "one", "wide":
+        caller = Caller(name, hub.gateway, False, False, cluster.login(name))
+        until("the entities run", lambda caller=caller: caller.call("near-entity/1", "HasUser", "")[0] == 200)
+        for request in requests:
+            caller.expect(name == "one", *request)
+        caller.expect(False, "near", "Administer", "")

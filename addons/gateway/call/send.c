@@ -396,6 +396,34 @@ static ht_err cast(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
                : ht_cast(node, op->ref, op->in.method, args.data, args.len);
 }
 
+/* Call and Repeat do not count, because they go on to an entity. */
+static bool is_administration(const struct gw_op *op)
+{
+    const char *name = op->target.name, *method = op->in.method;
+
+    if (op->target.kind != HT_TARGET_NAME &&
+        op->target.kind != HT_TARGET_NODE) {
+        return false;
+    }
+    return strcmp(name, "hardtack.admin") == 0 ||
+           strcmp(name, "hardtack.subprocesses") == 0 ||
+           (strcmp(name, HT_ENTITIES) == 0 && strcmp(method, "Call") != 0 &&
+            strcmp(method, "Repeat") != 0);
+}
+
+/* A rule that names an administrative method gives that method, although its
+ * client is no administrator.  Only a rule for all methods allows "". */
+static unsigned restriction_of(const struct gw_op *op)
+{
+    unsigned bits = gw_restriction(op->client, op->target.node);
+
+    return is_administration(op) &&
+                   gw_allows(op->client, op->address, op->in.method) &&
+                   !gw_allows(op->client, op->address, "")
+               ? bits & ~HT_RESTRICT_ADMIN
+               : bits;
+}
+
 /* A client whose token has ended may still reach public targets, but does so
  * as nobody. */
 static ht_err
@@ -405,8 +433,7 @@ send_for_user(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
     bool is_valid = identity != NULL && gw_now_s() < identity->token.expires_s;
     ht_err err = ht_send_for_user(is_valid ? identity->token.user : NULL);
 
-    ht_send_restricted(gw_restriction(
-        op->client, op->target.kind == HT_TARGET_NODE ? op->target.node : ""));
+    ht_send_restricted(restriction_of(op));
     if (err == HT_OK) {
         err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
                   ? call(op, args)
