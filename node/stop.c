@@ -191,13 +191,16 @@ ht_err hti_stop_drain(struct hti_server *server,
     uint64_t until_ms, never = 0;
     bool is_first =
         atomic_compare_exchange_strong(&server->left_ms, &never, began_ms + 1);
-    struct stop s = {.server = server,
-                     .node = node,
-                     .flush = {.told_ms = server->left_ms - 1,
-                               .silence_ms = MIN(HTI_FLUSH_SILENCE_MS,
-                                                 plan->finish_ms / 2)}};
+    struct stop s = {.server = server, .node = node};
     ht_err err;
 
+    /* A drain continues the flush of the one before, because a program may
+     * repeat drains that are each shorter than a flush. */
+    pthread_mutex_lock(&server->lock);
+    s.flush = server->flush;
+    pthread_mutex_unlock(&server->lock);
+    s.flush.told_ms = server->left_ms - 1;
+    s.flush.silence_ms = MIN(HTI_FLUSH_SILENCE_MS, plan->finish_ms / 2);
     if (is_first) {
         hand_over(&s, plan);
     }
@@ -214,6 +217,9 @@ ht_err hti_stop_drain(struct hti_server *server,
     }
     err = finish_rest(&s, until_ms);
     hti_rt_refuse(node);
+    pthread_mutex_lock(&server->lock);
+    server->flush = s.flush;
+    pthread_mutex_unlock(&server->lock);
     return err;
 }
 

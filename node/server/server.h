@@ -104,6 +104,7 @@ struct hti_server {
     _Atomic bool dials_store;
     SLIST_HEAD(, hti_fault) faults;        /* see fault.c */
     LIST_HEAD(, hti_stop_hook) stop_hooks; /* see stop_hooks.c */
+    struct hti_flush flush;                /* as the latest drain has left it */
     bool has_ended_hooks;                  /* They have got HT_STOP_ENDED. */
     uint64_t
         rekey_bytes; /* 0: the default; tests set it before the first dial */
