@@ -158,7 +158,9 @@ static void count_staying(const ht_peer_info *peer, void *arg)
     }
 }
 
-void hts_kv_hand_over_lead(ht_kv *kv, uint32_t timeout_ms)
+/* If this member leads, lets another one lead.  Otherwise the others would wait
+ * until they miss their leader. */
+static void hand_over_lead(ht_kv *kv, uint32_t timeout_ms)
 {
     Hardtack__Raft__NodeRequest anybody = HARDTACK__RAFT__NODE_REQUEST__INIT;
     ht_node *node = kv->node;
@@ -191,7 +193,15 @@ on_stop(ht_node *node, ht_stop_step step, uint32_t timeout_ms, void *kv)
 {
     (void)node;
     if (step == HT_STOP_REDIRECT || step == HT_STOP_RELEASE) {
-        hts_kv_hand_over_lead(kv, timeout_ms);
+        hand_over_lead(kv, timeout_ms);
+    }
+}
+
+void hts_kv_drain(ht_kv *kv)
+{
+    kv->member.own.is_stopping = true;
+    if (kv->raft != NULL) {
+        hand_over_lead(kv, ht_node_time_left(kv->node));
     }
 }
 

@@ -171,11 +171,7 @@ static void stop(void *part)
 
 static void drain(void **part)
 {
-    ht_raft *raft = ht_kv_raft(*part);
-
-    if (raft != NULL) {
-        hts_kv_hand_over_lead(*part, ht_node_time_left(ht_raft_node(raft)));
-    }
+    hts_kv_drain(*part);
 }
 
 const ht_part ht_kv_part = {

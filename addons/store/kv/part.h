@@ -19,8 +19,8 @@ void hts_kv_warn_of_ignored(ht_node *node, const ht_kv_config *config);
 /* Whether a member whose log is a table can use it.  Any thread. */
 bool hts_kv_table_is_up(const ht_kv *kv);
 
-/* If this member leads, lets another one lead, and blocks for at most
- * timeout_ms.  Otherwise the others would wait until they miss their leader. */
-void hts_kv_hand_over_lead(ht_kv *kv, uint32_t timeout_ms);
+/* Implements ht_kv_part.drain.  The member hands over its lead, and goes on
+ * serving. */
+void hts_kv_drain(ht_kv *kv);
 
 #endif /* HTS_KV_PART_H */

@@ -51,6 +51,20 @@ static void time_is_up(struct hts_kv_pending_call *pending)
     }
 }
 
+/* Returns whether this member stops after all the others.  It then has no
+ * quorum, so a wait for a leader would only delay the stop. */
+static bool stops_last(struct hts_kv_front *front)
+{
+    const struct hts_kv_own *own = front->own;
+    char other[HT_RAFT_NAME_MAX];
+
+    if (own == NULL || !own->is_stopping || own->on_table || own->alone) {
+        return false;
+    }
+    hts_kv_route_pick(front, other);
+    return other[0] == '\0' && !own->has_leader;
+}
+
 static void wait_and_again(struct hts_kv_pending_call *pending)
 {
     uint64_t now = ht_now_ms(pending->front->node);
@@ -60,7 +74,7 @@ static void wait_and_again(struct hts_kv_pending_call *pending)
 
     pending->hops = 0;
     if (pending->source == HTI_KV_FOR_FRONT ||
-        now + pause_ms >= pending->deadline_ms ||
+        now + pause_ms >= pending->deadline_ms || stops_last(pending->front) ||
         ht_timer_start(pending->front->self, pause_ms, 0, pending, &timer) !=
             HT_OK) {
         time_is_up(pending);

@@ -191,7 +191,8 @@ static bool tell_fault(struct hts_kv_front *front, ht_call call)
 
 /* A drain waits for the program's requests.  Watches and Hardtack's own
  * requests never cease, and neither do those that other nodes send to a
- * member. */
+ * member.  The requests of timers may not cease either.  So once a member
+ * stops, a new request counts only as the work of its caller. */
 static bool is_awaited(const struct hts_kv_front *front,
                        const struct method *method,
                        ht_ref from)
@@ -199,6 +200,7 @@ static bool is_awaited(const struct hts_kv_front *front,
     bool is_remote = from.node != 0 && from.node != ht_self(front->self).node;
 
     return method->ask != HARDTACK__KVLOG__ASK__WHAT_CHANGES &&
+           (front->own == NULL || !front->own->is_stopping) &&
            (is_remote ? front->own == NULL
                       : !ht_is_housekeeper(front->node, from));
 }

@@ -54,7 +54,8 @@ struct hts_kv_own {
     _Atomic uint64_t id, since;
     _Atomic uint64_t revision; /* of the member's state */
     _Atomic bool has_leader;
-    _Atomic bool alone; /* the group has no other member */
+    _Atomic bool is_stopping; /* ht_kv_part has drained */
+    _Atomic bool alone;       /* the group has no other member */
     /* The front sets this if the node is still a member of another store, so
      * that this one exists only because a directory was lost (visit.c). */
     _Atomic bool disowned;
