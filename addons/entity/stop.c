@@ -37,6 +37,7 @@ static bool has_left(ht_actor *self)
 {
     struct hte_manager *manager = ht_state(self);
 
+    manager->stop.releases = true;
     if (manager->presence == HTE_STAYING ||
         (manager->presence == HTE_LEAVING && manager->stop.keeps_last)) {
         manager->stop.keeps_last = false;

@@ -302,6 +302,29 @@ static bool may_send(const struct hte_call_queue *call_queue)
             HTE_PENDING_OF(call_queue->unsent)->message.kind != KIND(CAST));
 }
 
+/* The last host of a type has closed the shard in its stop.  Calls would wait
+ * for an owner in vain, and those of a timer would use up the drain's time. */
+static void refuse_if_closed(const struct hte_call_queue *call_queue)
+{
+    const struct hte_shard *shard = call_queue->shard;
+
+    if (!call_queue->manager->stop.releases || !shard->type->hosted ||
+        !shard->type->placed || shard->token != 0 || shard->wish != NULL) {
+        return;
+    }
+    for (struct hte_queue_node *s = call_queue->unsent, *next; s != NULL;
+         s = next) {
+        struct hte_pending_call *pending = HTE_PENDING_OF(s);
+
+        next = s->next;
+        if (pending->message.kind == KIND(CALL) && !pending->message.repeated) {
+            hte_pending_finish(
+                pending, HT_EEXPIRED,
+                hti_bytes_of("the last host of this type stops"));
+        }
+    }
+}
+
 void hte_call_queue_step(struct hte_call_queue *call_queue)
 {
     if (call_queue->pending_calls.count == 0) {
@@ -318,6 +341,7 @@ void hte_call_queue_step(struct hte_call_queue *call_queue)
     if (call_queue->token != call_queue->shard->token) {
         follow_owner(call_queue);
     }
+    refuse_if_closed(call_queue);
     for (size_t n = call_queue->pending_calls.count;
          n > 0 && may_send(call_queue); n--) {
         bool traced =

@@ -375,6 +375,7 @@ struct hte_manager {
     uint64_t presence_ms; /* since when */
     struct {
         bool keeps_last; /* The shards that no other node can take stay open. */
+        bool releases;   /* The time for the node's work is over. */
         bool revokes;    /* The store has not confirmed the end of the lease. */
         uint64_t casts,
             casts_ms; /* the fewest waiting casts so far, and when */
