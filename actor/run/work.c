@@ -160,7 +160,10 @@ void hti_slot_log_cut(const ht_actor *a, unsigned kinds)
     unsigned work = hti_slot_work(a) & kinds;
     uint64_t pid = a->pid;
 
-    if (work == 0) {
+    /* The stop itself wakes Hardtack's own actors, which is no lost work. */
+    if (work == 0 ||
+        (a->load == 0 && a->answers_open == 0 &&
+         ht_is_housekeeper(a->node, (ht_ref){a->node->local_handle, pid}))) {
         return;
     }
     hti_log(&a->node->log, HT_LOG_WARN, "HT-NODE-CUT",

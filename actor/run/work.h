@@ -9,9 +9,7 @@
 #include "actor/state/state.h"
 
 /* The kinds of work, as bits. */
-#define HTI_WORK_MESSAGES                                                      \
-    1u                        /* that wait, or whose callback has not returned \
-                               */
+#define HTI_WORK_MESSAGES  1u /* that wait, or are being handled */
 #define HTI_WORK_CALLS     2u /* that are open and needed */
 #define HTI_WORK_ABANDONED 4u /* open calls whose callers have all gone */
 #define HTI_WORK_ERRANDS   8u /* see call/errand.h */
