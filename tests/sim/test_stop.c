@@ -279,6 +279,20 @@ TEST(test_a_frozen_peer_is_not_waited_for)
     ht_sim_test(&workers, 1, drain_beside_a_frozen_peer);
 }
 
+static void drain_in_slices(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    begin(sim);
+    for (unsigned i = 0; ht_node_drain(NODE(0), 5) != HT_OK; i++) {
+        CHECK(i < 200);
+    }
+}
+
+TEST(test_short_drains_add_up)
+{
+    ht_sim_test(&workers, 1, drain_in_slices);
+}
+
 /* ---- global names ------------------------------------------------------- */
 
 static const ht_sim_config store = {.nodes = 4, .members = 3, .latency_ms = 5};
@@ -324,6 +338,84 @@ static void release_name(ht_sim *sim, void *arg)
 TEST(test_a_name_is_released_when_its_holder_has_ended)
 {
     ht_sim_test(&store, 2, release_name);
+}
+
+/* ---- the store ---------------------------------------------------------- */
+
+static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    (void)self, (void)revision, (void)arg;
+    seen.answered += err == HT_OK;
+}
+
+static ht_err write_key(ht_actor *self, const ht_event *event)
+{
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+
+    (void)event;
+    ht_kv_txn_put(&txn, "key", "1", 1, 0);
+    ht_kv_commit_async(self, NULL, &txn, on_written, NULL, NULL);
+    return HT_OK;
+}
+
+/* The last member has no quorum when it stops. */
+static void stop_ticking_members(ht_sim *sim, void *arg)
+{
+    static const ht_behavior writer = {.init = wind, .on_event = write_key};
+    static struct traffic ticks = {.every_ms = 3};
+
+    (void)arg;
+    begin(sim);
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK_OK(ht_spawn(NODE(i),
+                          &(ht_actor_spec){.behavior = &writer, .arg = &ticks},
+                          NULL));
+        ht_sim_run(sim, 200);
+        HT_SIM_CHECK(sim, stop_ms(sim, i) < (i < 2 ? 1000 : 5000));
+    }
+    HT_SIM_CHECK(sim, seen.answered > 0);
+}
+
+TEST(test_members_whose_timers_write_stop_quickly)
+{
+    ht_sim_test(&store, 2, stop_ticking_members);
+}
+
+static void write_next(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+
+    (void)revision;
+    CHECK_OK(err);
+    if (++seen.answered < 50) {
+        ht_kv_txn_put(&txn, "key", "1", 1, 0);
+        ht_kv_commit_async(self, NULL, &txn, write_next, arg, NULL);
+    }
+}
+
+static ht_err write_many(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    write_next(self, HT_OK, 0, NULL);
+    return HT_OK;
+}
+
+static void stop_writing_member(ht_sim *sim, void *arg)
+{
+    static const ht_behavior writer = {.handle = write_many};
+    ht_ref ref;
+
+    (void)arg;
+    begin(sim);
+    CHECK_OK(ht_spawn(NODE(0), &(ht_actor_spec){.behavior = &writer}, &ref));
+    CHECK_OK(ht_cast(NODE(0), ref, "Write", NULL, 0));
+    ht_sim_stop(sim, 0);
+    assert_int_equal(seen.answered, 50);
+}
+
+TEST(test_a_member_finishes_the_writes_of_a_handler)
+{
+    ht_sim_test(&store, 2, stop_writing_member);
 }
 
 /* ---- children ----------------------------------------------------------- */

@@ -231,6 +231,40 @@ TEST(test_the_store_entities_and_singletons_serve_until_the_end)
     assert_int_equal(finished, 4);
 }
 
+static ht_err start_ticks(ht_actor *self, void *arg)
+{
+    return ht_timer_start(self, 1, 3, arg, NULL);
+}
+
+static void count_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)arg;
+    finished += reply->err == HT_OK;
+}
+
+static ht_err ask_cart(ht_actor *self, const ht_event *event)
+{
+    (void)event;
+    return ht_ask_async(self, &(ht_dest){.name = "cart/a"}, "Soon", NULL, 0,
+                        count_reply, NULL, NULL);
+}
+
+TEST(test_a_timer_that_calls_an_entity_does_not_hold_its_only_host)
+{
+    static const ht_behavior ticker = {.init = start_ticks,
+                                       .on_event = ask_cart};
+    static const ht_behavior server = {.handle = echo};
+
+    CHECK_OK(ht_entity_host(
+        node,
+        &(ht_entity_type){.actor = {.name = "cart", .behavior = &server}}));
+    ht_sim_run(sim, 3000);
+    (void)spawn(&ticker);
+    ht_sim_run(sim, 100);
+    CHECK(finished > 0);
+    CHECK(drain_ms(node, 0) < 1000);
+}
+
 static void on_change(ht_actor *self, const ht_kv_event *event, void *arg)
 {
     (void)self, (void)event, (void)arg;
