@@ -302,8 +302,9 @@ static bool may_send(const struct hte_call_queue *call_queue)
             HTE_PENDING_OF(call_queue->unsent)->message.kind != KIND(CAST));
 }
 
-/* The last host of a type has closed the shard in its stop.  Calls would wait
- * for an owner in vain, and those of a timer would use up the drain's time. */
+/* The last host of a type has closed the shard in its stop.  Calls and casts
+ * would wait for an owner in vain, and those of a timer would delay every stop.
+ */
 static void refuse_if_closed(const struct hte_call_queue *call_queue)
 {
     const struct hte_shard *shard = call_queue->shard;
@@ -317,7 +318,9 @@ static void refuse_if_closed(const struct hte_call_queue *call_queue)
         struct hte_pending_call *pending = HTE_PENDING_OF(s);
 
         next = s->next;
-        if (pending->message.kind == KIND(CALL) && !pending->message.repeated) {
+        if (pending->message.kind == KIND(CAST) ||
+            (pending->message.kind == KIND(CALL) &&
+             !pending->message.repeated)) {
             hte_pending_finish(
                 pending, HT_EEXPIRED,
                 hti_bytes_of("the last host of this type stops"));
