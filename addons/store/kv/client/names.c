@@ -29,8 +29,10 @@
 #include "base/text/utf8.h"
 
 #define LEASE_DEFAULT_MS 10000u
-/* A node that stops waits this long for the store to release its names. */
-#define RELEASE_MS 1000u
+/* A node that stops waits this long for the store to release its names.  It
+ * revokes its lease at its end if names are left, and both waits together stay
+ * below a second. */
+#define RELEASE_MS 400u
 #define NAMES_MAX  65536u
 /* Further names get no group, which leaves to the program half of the groups
  * that a peer of an older release keeps. */
