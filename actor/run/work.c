@@ -68,12 +68,21 @@ void ht_drain_last(ht_node *node, ht_ref actor)
     }
 }
 
-bool ht_is_housekeeper(ht_node *node, ht_ref actor)
+/* The slot does not show why a Python actor or an actor of a subprocess calls.
+ */
+static bool may_call_for_work(const ht_actor *a)
+{
+    return a->errands != 0 || hti_wait_is_busy(a) || a->busy ||
+           hti_pid_process(a->pid) != hti_pid_process(a->node->first_index);
+}
+
+bool ht_is_background_caller(ht_node *node, ht_ref actor)
 {
     ht_actor *a = node != NULL && hti_is_local(node, actor)
                       ? hti_actor_lock(node, actor.pid)
                       : NULL;
-    bool is = a != NULL && a->urgent;
+    bool is =
+        a != NULL && (a->urgent || (node->refusing && !may_call_for_work(a)));
 
     if (a != NULL) {
         hti_actor_unlock(a);
@@ -154,6 +163,17 @@ uint64_t hti_work_grace_ms(ht_node *node, uint64_t until_ms)
 
 /* ---- the log ------------------------------------------------------------ */
 
+static bool is_housekeeper(ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock(node, pid);
+    bool is = a != NULL && a->urgent;
+
+    if (a != NULL) {
+        hti_actor_unlock(a);
+    }
+    return is;
+}
+
 void hti_slot_log_cut(const ht_actor *a, unsigned kinds)
 {
     char name[HTI_NAME_BYTES_MAX + 1];
@@ -161,9 +181,8 @@ void hti_slot_log_cut(const ht_actor *a, unsigned kinds)
     uint64_t pid = a->pid;
 
     /* The stop itself wakes Hardtack's own actors, which is no lost work. */
-    if (work == 0 ||
-        (a->load == 0 && a->answers_open == 0 &&
-         ht_is_housekeeper(a->node, (ht_ref){a->node->local_handle, pid}))) {
+    if (work == 0 || (a->load == 0 && a->answers_open == 0 &&
+                      is_housekeeper(a->node, pid))) {
         return;
     }
     hti_log(&a->node->log, HT_LOG_WARN, "HT-NODE-CUT",

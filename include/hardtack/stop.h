@@ -63,9 +63,11 @@ HT_API ht_err ht_stop_await(ht_node *node,
  * self.  It is for long polls, and for requests that their callers repeat
  * elsewhere. */
 HT_API void ht_set_background(ht_actor *self, bool on);
-/** Returns whether a local actor is one of Hardtack's own that keep the node
- * running, as opposed to an actor of the program or of a web client. */
-HT_API bool ht_is_housekeeper(ht_node *node, ht_ref actor);
+/** Returns whether a drain need not wait for a new call from this local actor,
+ * because such calls may never cease.  That holds for Hardtack's own actors
+ * that keep the node running.  Once the node waits for its work, it also holds
+ * for an actor that has only calls with a callback from init or timers. */
+HT_API bool ht_is_background_caller(ht_node *node, ht_ref actor);
 /** Marks a local actor that serves the node's other work.  A drain waits for it
  * only briefly before HT_STOP_RETIRE, since other nodes may keep it busy. */
 HT_API void ht_drain_last(ht_node *node, ht_ref actor);

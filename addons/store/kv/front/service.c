@@ -191,8 +191,9 @@ static bool tell_fault(struct hts_kv_front *front, ht_call call)
 
 /* A drain waits for the program's requests.  Watches and Hardtack's own
  * requests never cease, and neither do those that other nodes send to a
- * member.  The requests of timers may not cease either.  So once a member
- * stops, a new request counts only as the work of its caller. */
+ * member.  The requests of timers may not cease either, so they count only
+ * if they came before the drain.  Once a member stops, any new request counts
+ * only as the work of its caller. */
 static bool is_awaited(const struct hts_kv_front *front,
                        const struct method *method,
                        ht_ref from)
@@ -202,7 +203,7 @@ static bool is_awaited(const struct hts_kv_front *front,
     return method->ask != HARDTACK__KVLOG__ASK__WHAT_CHANGES &&
            (front->own == NULL || !front->own->is_stopping) &&
            (is_remote ? front->own == NULL
-                      : !ht_is_housekeeper(front->node, from));
+                      : !ht_is_background_caller(front->node, from));
 }
 
 static void serve(struct hts_kv_front *front,
