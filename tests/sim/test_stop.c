@@ -340,6 +340,24 @@ TEST(test_a_name_is_released_when_its_holder_has_ended)
     ht_sim_test(&store, 2, release_name);
 }
 
+static void stop_singleton_without_quorum(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    begin(sim);
+    CHECK_OK(ht_singleton_start(
+        NODE(3), &(ht_actor_spec){.name = "one", .behavior = &unique}));
+    ht_sim_run(sim, 2000);
+    ht_sim_stop(sim, 1);
+    ht_sim_stop(sim, 2);
+    HT_SIM_CHECK(sim, stop_ms(sim, 3) < 1050);
+    HT_SIM_CHECK(sim, seen.starts == 1 && seen.exit == HT_EXIT_NORMAL);
+}
+
+TEST(test_a_store_without_a_quorum_delays_a_stop_by_a_second_at_most)
+{
+    ht_sim_test(&store, 2, stop_singleton_without_quorum);
+}
+
 /* ---- the store ---------------------------------------------------------- */
 
 static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
@@ -379,6 +397,29 @@ static void stop_ticking_members(ht_sim *sim, void *arg)
 TEST(test_members_whose_timers_write_stop_quickly)
 {
     ht_sim_test(&store, 2, stop_ticking_members);
+}
+
+/* Node 3 is no member of the store. */
+static void drain_ticking_nodes(ht_sim *sim, void *arg)
+{
+    static const ht_behavior writer = {.init = wind, .on_event = write_key};
+    static struct traffic ticks = {.every_ms = 3};
+
+    (void)arg;
+    begin(sim);
+    for (unsigned i = 2; i < 4; i++) {
+        CHECK_OK(ht_spawn(NODE(i),
+                          &(ht_actor_spec){.behavior = &writer, .arg = &ticks},
+                          NULL));
+        ht_sim_run(sim, 200);
+        HT_SIM_OK(sim, ht_node_drain(NODE(i), 1000));
+    }
+    HT_SIM_CHECK(sim, seen.answered > 0);
+}
+
+TEST(test_nodes_whose_timers_write_drain_quickly)
+{
+    ht_sim_test(&store, 2, drain_ticking_nodes);
 }
 
 static void write_next(ht_actor *self, ht_err err, uint64_t revision, void *arg)

@@ -265,6 +265,90 @@ TEST(test_a_timer_that_calls_an_entity_does_not_hold_its_only_host)
     CHECK(drain_ms(node, 0) < 1000);
 }
 
+static ht_err cast_to_cart(ht_actor *self, const ht_event *event)
+{
+    (void)self, (void)event;
+    return ht_cast_to(node, &(ht_dest){.name = "cart/a"}, "Tick", NULL, 0);
+}
+
+static ht_err count_job(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)call;
+    finished += strcmp(ht_msg_variant(msg), "Job") == 0;
+    return HT_OK;
+}
+
+TEST(test_a_timer_that_casts_to_an_entity_does_not_hold_its_only_host)
+{
+    static const ht_behavior ticker = {.init = start_ticks,
+                                       .on_event = cast_to_cart};
+    static const ht_behavior server = {.handle = count_job};
+
+    node = ht_sim_node(sim, 1);
+    CHECK_OK(ht_entity_host(
+        node,
+        &(ht_entity_type){.actor = {.name = "cart", .behavior = &server}}));
+    ht_sim_run(sim, 3000);
+    (void)spawn(&ticker);
+    ht_sim_run(sim, 100);
+    for (unsigned i = 0; i < 300; i++) {
+        CHECK_OK(
+            ht_cast_to(node, &(ht_dest){.name = "cart/a"}, "Job", NULL, 0));
+    }
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+    assert_int_equal(finished, 300);
+}
+
+static uint64_t writes_until_ms;
+
+static void write_on(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+
+    (void)revision;
+    if (err == HT_OK && ht_sim_now_ms(sim) < writes_until_ms) {
+        ht_kv_txn_put(&txn, "key", "1", 1, 0);
+        ht_kv_commit_async(self, NULL, &txn, write_on, arg, NULL);
+    } else {
+        finished++;
+    }
+}
+
+static ht_err start_writes(ht_actor *self, void *arg)
+{
+    write_on(self, HT_OK, 0, arg);
+    return HT_OK;
+}
+
+TEST(test_endless_writes_from_init_add_no_wait)
+{
+    static const ht_behavior writer = {.init = start_writes};
+
+    writes_until_ms = UINT64_MAX;
+    node = ht_sim_node(sim, 1);
+    (void)spawn(&writer);
+    ht_sim_run(sim, 100);
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+    assert_int_equal(finished, 0);
+}
+
+static ht_err write_for_message(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    return start_writes(self, NULL);
+}
+
+TEST(test_the_writes_of_a_handler_outlast_the_grace)
+{
+    static const ht_behavior writer = {.handle = write_for_message};
+
+    writes_until_ms = ht_sim_now_ms(sim) + GRACE_MS + 1000;
+    node = ht_sim_node(sim, 1);
+    CHECK_OK(ht_cast(node, spawn(&writer), "Write", NULL, 0));
+    CHECK(drain_ms(node, 0) > GRACE_MS + QUICK_MS);
+    assert_int_equal(finished, 1);
+}
+
 static void on_change(ht_actor *self, const ht_kv_event *event, void *arg)
 {
     (void)self, (void)event, (void)arg;
