@@ -150,10 +150,10 @@ static inline size_t hti_conn_share(const struct hti_conn *conn, size_t most)
  * first link then gets more, or many new links would make the round long. */
 static inline unsigned hti_conn_take_slices(struct hti_conn *conn)
 {
-    unsigned more = conn->loop->sync_shares;
+    unsigned shares = conn->loop->sync_shares;
 
     conn->loop->sync_shares = 0;
-    return 1 + more;
+    return shares != 0 ? shares : 1;
 }
 
 #endif /* HTI_NODE_NET_CONN_INTERNAL_H */
