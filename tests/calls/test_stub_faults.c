@@ -164,9 +164,27 @@ static void on_item(const Test__Count *count, void *arg)
     }
 }
 
+/* A call to all may leave out a node that stops in order. */
+static ht_err excuse_leaver(ht_actor *self, const ht_event *event)
+{
+    (void)self;
+    for (struct call *c = calls; c < calls + calls_count; c++) {
+        if (event->u.node.event == HT_NODE_LEAVING && dests[c->kind].all) {
+            c->expected &= ~node_named(event->u.node.name);
+        }
+    }
+    return HT_OK;
+}
+
+static ht_err monitor_nodes(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_monitor_nodes(self, true);
+}
+
 static void add_if_ready(const ht_peer_info *peer, void *set)
 {
-    if (strcmp(peer->state, "ready") == 0) {
+    if (strcmp(peer->state, "ready") == 0 && !peer->leaving) {
         *(unsigned *)set |= node_named(peer->name);
     }
 }
@@ -228,6 +246,8 @@ static void suffer(ht_probe *client, ht_node *node)
 
 static void run(ht_sim *cluster, void *arg)
 {
+    static const ht_behavior watcher = {.init = monitor_nodes,
+                                        .on_event = excuse_leaver};
     ht_probe *client = ht_probe_new(cluster, CLIENT, NULL);
     ht_node *node = ht_sim_node(cluster, CLIENT);
 
@@ -235,6 +255,8 @@ static void run(ht_sim *cluster, void *arg)
     sim = cluster;
     calls_count = 0;
     calm = false;
+    HT_SIM_OK(sim,
+              ht_spawn(node, &(ht_actor_spec){.behavior = &watcher}, NULL));
     for (enum kind kind = 0; kind < KINDS; kind++) {
         HT_SIM_OK(sim,
                   ht_stub_new_dest(node, &dests[kind],
