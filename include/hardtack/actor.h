@@ -447,6 +447,10 @@ HT_API HT_MUSTUSE ht_err ht_supervisor_start(ht_node *node,
  * taken.  In any other actor it only sends the request, and returns HT_EBUSY if
  * the supervisor's mailbox is full.  In both cases, HT_ENOPROC means that the
  * supervisor has ended.
+ *
+ * A transient child that has finished stays in its supervisor, with its id and
+ * its spec, until ht_supervisor_remove() removes it.  Only a temporary child
+ * goes by itself.
  */
 HT_API HT_MUSTUSE ht_err ht_supervisor_add(ht_node *node,
                                            ht_ref supervisor,
