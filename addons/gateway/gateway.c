@@ -407,10 +407,7 @@ ht_err ht_gateway_set_rules(ht_gateway *gateway,
         return err;
     }
     gw_warn_of_rules(gateway->node, config);
-    rules->older = atomic_load(&gateway->rules);
-    while (
-        !atomic_compare_exchange_weak(&gateway->rules, &rules->older, rules)) {
-    }
+    gw_rules_replace(gateway, rules);
     gw_rules_need_stores(gateway);
     review_clients(gateway);
     return HT_OK;
@@ -505,7 +502,7 @@ void ht_gateway_free(ht_gateway *g)
     gw_rates_free(g->address_rates);
     gw_names_free(g->names);
     gw_routes_free(g->routes);
-    gw_rules_free(atomic_load(&g->rules));
+    gw_rules_unref(atomic_load(&g->rules));
     gw_keys_free(g->keys);
     gw_issuers_free(g->issuers);
     SSL_CTX_free(g->tls);

@@ -177,7 +177,7 @@ static bool has_claim(const struct gw_client *client, const char *claim)
 
 static void add_targets_of_rules(struct gw_reach *r)
 {
-    const struct gw_rules *rules = atomic_load(&r->client->gateway->rules);
+    struct gw_rules *rules = gw_rules_ref(r->client->gateway);
     ht_node *node = r->client->loop->node;
     struct stems stems = {.reach = r};
 
@@ -190,6 +190,7 @@ static void add_targets_of_rules(struct gw_reach *r)
         }
         at += strlen(claim) + strlen(pattern) + 2;
     }
+    gw_rules_unref(rules);
     r->starved |= stems.texts.failed;
     if (stems.texts.len > 0) {
         ht_name_each(node, add_name, &stems);

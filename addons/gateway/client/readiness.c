@@ -27,9 +27,11 @@ static bool name_entities(const struct gw_rules *rules, ht_node *node)
 bool gw_readiness_consider(struct ht_gateway *gateway)
 {
     ht_node *node = gateway->node;
+    struct gw_rules *rules = gw_rules_ref(gateway);
+    bool is_needed =
+        gateway->config->needs_entities || name_entities(rules, node);
 
-    return (gateway->config->needs_entities ||
-            name_entities(atomic_load(&gateway->rules), node)) &&
-           ht_cast_name(node, NULL, HT_ENTITIES, HTI_KV_NEEDED, NULL, 0) ==
-               HT_OK;
+    gw_rules_unref(rules);
+    return is_needed && ht_cast_name(node, NULL, HT_ENTITIES, HTI_KV_NEEDED,
+                                     NULL, 0) == HT_OK;
 }

@@ -36,6 +36,15 @@ static void note_target(struct gw_rules *rules, const struct hti_rule *rule)
     hti_bytes_put(&rules->targets, "", 1);
 }
 
+static void rules_free(struct gw_rules *rules)
+{
+    if (rules != NULL) {
+        hti_policy_free(rules->policy);
+        hti_bytes_fini(&rules->targets);
+        free(rules);
+    }
+}
+
 ht_err gw_rules_new(const ht_gateway_config *config,
                     struct gw_rules **ret_rules,
                     char *why,
@@ -65,28 +74,54 @@ ht_err gw_rules_new(const ht_gateway_config *config,
     }
     free(list);
     if (err != HT_OK) {
-        gw_rules_free(rules);
+        rules_free(rules);
         return err;
     }
+    atomic_init(&rules->refs, 1);
     *ret_rules = rules;
     return HT_OK;
 }
 
-void gw_rules_free(struct gw_rules *rules)
+void gw_rules_unref(struct gw_rules *rules)
 {
-    while (rules != NULL) {
-        struct gw_rules *older = rules->older;
-
-        hti_policy_free(rules->policy);
-        hti_bytes_fini(&rules->targets);
-        free(rules);
-        rules = older;
+    if (rules != NULL && atomic_fetch_sub(&rules->refs, 1) == 1) {
+        rules_free(rules);
     }
 }
 
-static void need_stores(ht_actor *self, void *arg)
+struct gw_rules *gw_rules_ref(struct ht_gateway *gateway)
 {
-    const struct gw_rules *rules = arg;
+    struct gw_rules *rules;
+
+    pthread_mutex_lock(&gateway->lock);
+    rules = atomic_load(&gateway->rules);
+    atomic_fetch_add(&rules->refs, 1);
+    pthread_mutex_unlock(&gateway->lock);
+    return rules;
+}
+
+void gw_rules_replace(struct ht_gateway *gateway, struct gw_rules *rules)
+{
+    struct gw_rules *old;
+
+    pthread_mutex_lock(&gateway->lock);
+    old = atomic_exchange(&gateway->rules, rules);
+    pthread_mutex_unlock(&gateway->lock);
+    gw_rules_unref(old);
+}
+
+struct gw_rules *gw_rules_of_loop(struct gw_loop *loop)
+{
+    if (loop->rules != atomic_load(&loop->gateway->rules)) {
+        gw_rules_unref(loop->rules);
+        loop->rules = gw_rules_ref(loop->gateway);
+    }
+    return loop->rules;
+}
+
+static void need_stores(ht_actor *self, void *loop)
+{
+    const struct gw_rules *rules = gw_rules_of_loop(loop);
     ht_node *node = ht_actor_node(self);
 
     for (size_t at = 0; at < rules->targets.len;) {
@@ -105,7 +140,7 @@ static void need_stores(ht_actor *self, void *arg)
 void gw_rules_need_stores(struct ht_gateway *gateway)
 {
     (void)!ht_run_in(gateway->node, gateway->loops[0].manager, need_stores,
-                     NULL, atomic_load(&gateway->rules));
+                     NULL, &gateway->loops[0]);
 }
 
 /* ---- when it is used ---------------------------------------------------- */
@@ -146,6 +181,7 @@ static bool has_expired(const struct gw_identity *identity)
 
 struct gw_rights {
     const struct ht_gateway *gateway;
+    struct gw_rules *rules; /* Only a copy has a reference of its own. */
     struct hti_principal who;
     bool local; /* as in struct gw_conn */
 };
@@ -157,6 +193,7 @@ static struct gw_rights rights_of(const struct gw_client *client)
 
     return (struct gw_rights){
         .gateway = client->gateway,
+        .rules = gw_rules_of_loop(client->loop),
         .who = {.kind = HTI_CLIENT,
                 .name = token != NULL ? token->user : "",
                 .has_token = token != NULL && !has_expired(identity),
@@ -176,8 +213,8 @@ static bool allow(const struct gw_rights *rights,
 
     /* The configuration may allow the dashboard to everybody on this machine,
      * without a rule. */
-    return hti_may(atomic_load(&gateway->rules)->policy, &rights->who, verb,
-                   &object, method) ||
+    return hti_may(rights->rules->policy, &rights->who, verb, &object,
+                   method) ||
            (verb == HTI_SEND && strcmp(target, GW_DASHBOARD_NAME) == 0 &&
             gateway->config->dashboard == HT_DASHBOARD_LOCAL && rights->local);
 }
@@ -201,8 +238,7 @@ bool gw_allows(const struct gw_client *client,
 unsigned gw_restriction(const struct gw_client *client, const char *node)
 {
     const struct gw_rights rights = rights_of(client);
-    const struct hti_policy *policy =
-        atomic_load(&client->gateway->rules)->policy;
+    const struct hti_policy *policy = rights.rules->policy;
     unsigned bits = hti_policy_restriction(policy, &rights.who);
     bool administers = (bits & HT_RESTRICT_ADMIN) == 0;
     char admin[GW_TO_MAX + 1];
@@ -223,8 +259,8 @@ bool gw_allows_holder(const struct gw_client *client,
     char room[GW_TO_MAX + 1];
     const struct hti_object holder = holder_of(target, room);
 
-    return hti_may(atomic_load(&client->gateway->rules)->policy, &rights.who,
-                   HTI_SEND, &holder, method);
+    return hti_may(rights.rules->policy, &rights.who, HTI_SEND, &holder,
+                   method);
 }
 
 /* The copy is one block: the struct, the array of claims, and the texts. */
@@ -252,12 +288,16 @@ struct gw_rights *gw_rights_copy(const struct gw_client *client)
         text = stpcpy(text, rights.who.claims[i]) + 1;
     }
     copy->who.name = memcpy(text, rights.who.name, strlen(rights.who.name) + 1);
+    atomic_fetch_add(&copy->rules->refs, 1);
     return copy;
 }
 
 void gw_rights_free(struct gw_rights *rights)
 {
-    free(rights);
+    if (rights != NULL) {
+        gw_rules_unref(rights->rules);
+        free(rights);
+    }
 }
 
 bool gw_target_for_user(const struct gw_client *client,

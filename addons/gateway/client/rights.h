@@ -16,21 +16,28 @@
 #include "base/access/policy.h"
 #include "base/data/bytes.h"
 
-/* The rules of who may access what.  A reload keeps the older ones until the
- * gateway ends, because some loop may still be reading them. */
+/* The rules of who may access what.  They never change, and are freed with
+ * their last reference.  Any thread may use the next four functions. */
 struct gw_rules {
     struct hti_policy *policy;
     /* For each rule its claim, which is "" for a public rule, and then its
      * target without verb and method.  Each text ends with a NUL. */
     struct hti_bytes targets;
-    struct gw_rules *older;
+    _Atomic unsigned refs;
 };
 /* Builds the rules from config.  After an error, why has the error message. */
 HT_MUSTUSE ht_err gw_rules_new(const ht_gateway_config *config,
                                struct gw_rules **ret_rules,
                                char *why,
                                size_t why_len);
-void gw_rules_free(struct gw_rules *rules); /* with all older ones */
+void gw_rules_unref(struct gw_rules *rules); /* does nothing for NULL */
+/* Returns a new reference to the gateway's current rules. */
+struct gw_rules *gw_rules_ref(struct ht_gateway *gateway);
+/* Makes these rules the current ones, and takes the caller's reference. */
+void gw_rules_replace(struct ht_gateway *gateway, struct gw_rules *rules);
+/* Returns the current rules, which are valid until the loop next checks a
+ * right.  The loop keeps a reference, so that a request needs no lock. */
+struct gw_rules *gw_rules_of_loop(struct gw_loop *loop);
 /* If a rule names a store, makes the node's readiness depend on that store. */
 void gw_rules_need_stores(struct ht_gateway *gateway);
 

@@ -378,6 +378,7 @@ static void review(struct gw_loop *loop)
 {
     struct gw_client *client;
 
+    (void)gw_rules_of_loop(loop); /* An idle loop drops its old rules too. */
     LIST_FOREACH (client, &loop->clients, entry) {
         gw_rights_review(client);
     }
@@ -570,6 +571,7 @@ void gw_loop_fini(struct gw_loop *loop)
         return;
     }
     gw_services_fini(&loop->services);
+    gw_rules_unref(loop->rules);
     free(loop->in);
     if (loop->listen_fd >= 0) {
         (void)close(loop->listen_fd);

@@ -58,6 +58,7 @@ struct gw_loop {
     struct gw_deflate *deflate; /* NULL: not needed yet; http/deflate.h */
     struct gw_subscription_table fanouts;
     struct gw_services services;
+    struct gw_rules *rules; /* see gw_rules_of_loop() in client/rights.h */
 
     _Atomic uint64_t counters[GW_COUNTERS];
     _Atomic int64_t gauges[GW_GAUGES];

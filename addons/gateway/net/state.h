@@ -38,7 +38,7 @@ struct gw_rules;    /* client/rights.h */
 struct ht_gateway {
     ht_node *node;
     ht_gateway_config *config; /* our copy, with all defaults, without lists */
-    _Atomic(struct gw_rules *) rules;
+    _Atomic(struct gw_rules *) rules; /* replaced and referenced under lock */
     struct gw_keys *keys;
     struct gw_issuers *issuers;
     struct gw_names *names;
