@@ -46,7 +46,7 @@ static ht_err open_tls(struct ht_gateway *g, char *why, size_t why_len)
 
     return config->certificate == NULL
                ? HT_OK
-               : gw_tls_context(config, &g->tls, why, why_len);
+               : gw_tls_context(config, &g->tickets, &g->tls, why, why_len);
 }
 
 /* A page must fit into a client's output queue, together with other output. */
@@ -233,6 +233,7 @@ static struct ht_gateway *gateway_new(ht_node *node)
     g->first_protocol = &gw_first_bytes_protocol;
     pthread_mutex_init(&g->lock, NULL);
     pthread_mutex_init(&g->tls_lock, NULL);
+    gw_tickets_init(&g->tickets, node);
     gw_handovers_init(&g->handovers);
     g->started_ms = ht_now_ms(g->node);
     return g;
@@ -351,9 +352,10 @@ static ht_err reload_keys(struct ht_gateway *g, char *why, size_t why_len)
 static ht_err reload_tls(struct ht_gateway *g, char *why, size_t why_len)
 {
     SSL_CTX *tls = NULL, *old;
-    ht_err err = g->config->certificate != NULL
-                     ? gw_tls_context(g->config, &tls, why, why_len)
-                     : HT_OK;
+    ht_err err =
+        g->config->certificate != NULL
+            ? gw_tls_context(g->config, &g->tickets, &tls, why, why_len)
+            : HT_OK;
 
     if (err == HT_OK) {
         pthread_mutex_lock(&g->tls_lock);
@@ -361,6 +363,7 @@ static ht_err reload_tls(struct ht_gateway *g, char *why, size_t why_len)
         g->tls = tls;
         pthread_mutex_unlock(&g->tls_lock);
         SSL_CTX_free(old);
+        gw_tickets_revoke(&g->tickets);
     }
     return err;
 }
@@ -506,6 +509,7 @@ void ht_gateway_free(ht_gateway *g)
     gw_keys_free(g->keys);
     gw_issuers_free(g->issuers);
     SSL_CTX_free(g->tls);
+    gw_tickets_fini(&g->tickets);
     gw_config_free(g->config);
     pthread_mutex_destroy(&g->lock);
     pthread_mutex_destroy(&g->tls_lock);

@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "addons/gateway/net/state.h"
 #include "tests/gateway/web.h"
 #include "tests/node/certs.h"
 
@@ -43,7 +44,7 @@ struct secure {
     SSL *tls;
 };
 
-static int secure_open(struct secure *s, int version)
+static int secure_resume(struct secure *s, int version, SSL_SESSION *session)
 {
     struct web w;
     int rc;
@@ -57,9 +58,15 @@ static int secure_open(struct secure *s, int version)
     s->tls = SSL_new(s->context);
     SSL_set1_host(s->tls, "localhost");
     SSL_set_fd(s->tls, s->fd);
+    SSL_set_session(s->tls, session);
     rc = SSL_connect(s->tls);
     ERR_clear_error();
     return rc;
+}
+
+static int secure_open(struct secure *s, int version)
+{
+    return secure_resume(s, version, NULL);
 }
 
 static void secure_close(struct secure *s)
@@ -110,6 +117,54 @@ TEST(test_requests_over_tls)
         assert_int_equal(SSL_read(s.tls, (char[1]){0}, 1), 0);
         assert_int_equal(SSL_get_error(s.tls, 0), SSL_ERROR_ZERO_RETURN);
         secure_close(&s);
+    }
+}
+
+/* Makes a request, and replaces *session by the newest one. */
+static bool resumes(int version, SSL_SESSION **session)
+{
+    struct secure s;
+    bool is_resumed;
+
+    assert_int_equal(secure_resume(&s, version, *session), 1);
+    secure_say(&s, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    secure_expect(&s, "\r\n\r\nok\n");
+    is_resumed = SSL_session_reused(s.tls) == 1;
+    SSL_SESSION_free(*session);
+    *session = SSL_get1_session(s.tls);
+    SSL_shutdown(s.tls);
+    secure_close(&s);
+    return is_resumed;
+}
+
+static void age_ticket_keys(int days)
+{
+    struct gw_tickets *tickets = &gate.gateway->tickets;
+
+    pthread_mutex_lock(&tickets->lock);
+    tickets->current.drawn_ms -= days * GW_TICKET_KEY_MS;
+    tickets->previous.drawn_ms -= days * GW_TICKET_KEY_MS;
+    pthread_mutex_unlock(&tickets->lock);
+}
+
+TEST(test_the_key_of_tickets_is_renewed_daily)
+{
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        SSL_SESSION *daily = NULL, *rare = NULL;
+
+        CHECK(!resumes(version, &daily) && !resumes(version, &rare));
+        for (int day = 0; day < 2; day++) {
+            CHECK(resumes(version, &daily));
+            age_ticket_keys(1);
+            CHECK(resumes(version, &daily));
+        }
+        CHECK(!resumes(version, &rare));
+        age_ticket_keys(2);
+        CHECK(!resumes(version, &daily));
+        CHECK_OK(ht_gateway_reload(gate.gateway));
+        CHECK(!resumes(version, &daily));
+        SSL_SESSION_free(daily);
+        SSL_SESSION_free(rare);
     }
 }
 

@@ -17,6 +17,7 @@
 
 #include "addons/gateway/client/session.h"
 #include "addons/gateway/net/loop.h"
+#include "addons/gateway/net/tickets.h"
 
 struct gw_issuers;  /* token/issuer.h */
 struct gw_keys;     /* client/login.h */
@@ -63,6 +64,7 @@ struct ht_gateway {
 
     pthread_mutex_t tls_lock; /* protects tls, which a reload replaces */
     SSL_CTX *tls;             /* NULL: plaintext */
+    struct gw_tickets tickets;
 
     pthread_mutex_t lock;
     unsigned actors; /* under lock: the number of actors that use this struct */

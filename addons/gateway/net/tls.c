@@ -38,6 +38,7 @@ static int choose_alpn(SSL *ssl,
 }
 
 ht_err gw_tls_context(const ht_gateway_config *config,
+                      struct gw_tickets *tickets,
                       SSL_CTX **ret_context,
                       char *why,
                       size_t why_len)
@@ -47,7 +48,8 @@ ht_err gw_tls_context(const ht_gateway_config *config,
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
     ht_err err;
 
-    if (context == NULL) {
+    if (context == NULL || !gw_tickets_attach(tickets, context)) {
+        SSL_CTX_free(context);
         ERR_clear_error();
         return HT_ENOMEM;
     }

@@ -12,10 +12,12 @@
 #include <sys/types.h>
 
 #include "addons/gateway/net/conn.h"
+#include "addons/gateway/net/tickets.h"
 
-/* Makes a context from the PEM files of config, which must outlive it.  Returns
- * HT_ENOMEM, or an error of hti_tls_use_key(). */
+/* Makes a context from the PEM files of config.  config and tickets must
+ * outlive it.  Returns HT_ENOMEM, or an error of hti_tls_use_key(). */
 HT_MUSTUSE ht_err gw_tls_context(const ht_gateway_config *config,
+                                 struct gw_tickets *tickets,
                                  SSL_CTX **ret_context,
                                  char *why,
                                  size_t why_len);

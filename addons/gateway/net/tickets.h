@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tickets.h - keeps the keys that seal the gateway's TLS session tickets.
+ *
+ * With TLS 1.2, such a key opens every recorded session that got a ticket, and
+ * OpenSSL would keep its own key for ever.  Here a key seals tickets for a day,
+ * and opens them for another day.  The next handshake after that erases it.
+ *
+ * Thread: any. */
+#ifndef GW_NET_TICKETS_H
+#define GW_NET_TICKETS_H
+
+#include <hardtack/actor.h>
+#include <openssl/ssl.h>
+#include <pthread.h>
+
+#define GW_TICKET_KEY_MS (INT64_C(24) * 60 * 60 * 1000)
+
+struct gw_ticket_key {
+    bool exists;
+    int64_t drawn_ms;
+    uint8_t name[16], cipher[32], mac[32];
+};
+
+struct gw_tickets {
+    ht_node *node;
+    pthread_mutex_t lock; /* protects the keys */
+    struct gw_ticket_key current, previous;
+};
+
+void gw_tickets_init(struct gw_tickets *tickets, ht_node *node);
+void gw_tickets_fini(struct gw_tickets *tickets);
+/* Erases the keys, so that no earlier session can be resumed. */
+void gw_tickets_revoke(struct gw_tickets *tickets);
+/* Makes a context use these keys, which must outlive its connections.  Returns
+ * false without memory. */
+bool gw_tickets_attach(struct gw_tickets *tickets, SSL_CTX *context);
+
+#endif /* GW_NET_TICKETS_H */
