@@ -7,30 +7,62 @@
 #include "actor/event/enter.h"
 #include "actor/registry/directory.h"
 #include "base/data/bytes.h"
+#include "base/data/table.h"
 #include "base/text/utf8.h"
 
-#define REASONS_MAX 64
+#define REASONS_MAX 1024
 #define REASON_SIZE 224
+#define KEPT_MS     UINT64_C(600000)
 #define ALONE       "no other node is connected"
 
-/* Returns a copy that lasts as long as the process, or the fallback if there
- * have been too many different texts. */
-static const char *intern(const char *text, const char *fallback)
+/* The reasons belong to the process, because a reply may outlive its node. */
+static struct {
+    struct hti_spin lock;
+    size_t count;
+    unsigned hashes[REASONS_MAX];
+    uint64_t kept_until_ms[REASONS_MAX];
+    char texts[REASONS_MAX][REASON_SIZE];
+} reasons;
+
+/* Returns an unused place, or else the one that has expired first, or else
+ * REASONS_MAX. */
+static size_t take_place(uint64_t now_ms)
 {
-    static char texts[REASONS_MAX][REASON_SIZE];
-    static struct hti_spin lock;
+    size_t oldest = 0;
+
+    if (reasons.count < REASONS_MAX) {
+        return reasons.count++;
+    }
+    for (size_t i = 1; i < REASONS_MAX; i++) {
+        if (reasons.kept_until_ms[i] < reasons.kept_until_ms[oldest]) {
+            oldest = i;
+        }
+    }
+    return reasons.kept_until_ms[oldest] <= now_ms ? oldest : REASONS_MAX;
+}
+
+/* Returns a static copy, or the fallback if there have been too many different
+ * texts within KEPT_MS. */
+static const char *
+intern(const char *text, const char *fallback, uint64_t now_ms)
+{
+    unsigned hash = hti_hash(text, strlen(text));
     size_t i = 0;
 
-    hti_spin_lock(&lock);
-    while (i < REASONS_MAX && texts[i][0] != '\0' &&
-           strcmp(texts[i], text) != 0) {
+    hti_spin_lock(&reasons.lock);
+    while (i < reasons.count &&
+           (reasons.hashes[i] != hash || strcmp(reasons.texts[i], text) != 0)) {
         i++;
     }
-    if (i < REASONS_MAX && texts[i][0] == '\0') {
-        memcpy(texts[i], text, strlen(text) + 1);
+    if (i == reasons.count && (i = take_place(now_ms)) < REASONS_MAX) {
+        reasons.hashes[i] = hash;
+        memcpy(reasons.texts[i], text, strlen(text) + 1);
     }
-    hti_spin_unlock(&lock);
-    return i < REASONS_MAX ? texts[i] : fallback;
+    if (i < REASONS_MAX) {
+        reasons.kept_until_ms[i] = now_ms + KEPT_MS;
+    }
+    hti_spin_unlock(&reasons.lock);
+    return i < REASONS_MAX ? reasons.texts[i] : fallback;
 }
 
 static void note_member(const char *name, void *found)
@@ -80,7 +112,7 @@ hti_why_unlinked(ht_node *node, ht_err err, const ht_dest *to)
     (void)hti_utf8_format(reason, sizeof(reason),
                           "%s; the last attempt to connect ended with: %s",
                           alone ? ALONE : "the node is not connected", last);
-    return intern(reason, ht_strerror(err));
+    return intern(reason, ht_strerror(err), ht_now_ms(node));
 }
 
 /* Hardtack's own actors expect to be alone at first, and so do entities. */

@@ -3,7 +3,8 @@
  * to another node may be missing.
  *
  * The texts that these functions return are static.  Many programs do not free
- * the reply of a call that was never sent, and must not leak memory. */
+ * the reply of a call that was never sent, and must not leak memory.  A text
+ * gives way to another only after ten minutes and a thousand newer ones. */
 #ifndef HTI_ACTOR_SEND_ABSENCE_H
 #define HTI_ACTOR_SEND_ABSENCE_H
 
