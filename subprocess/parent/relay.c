@@ -12,6 +12,10 @@
 #define DRAIN_LOOK_MS 5
 #define CARGO_LOOK_MS 1
 #define PAUSE_MS_MAX  16 /* between two tries of the backlogs */
+/* After this generation, the next process with the same number begins at 0.  A
+ * slot retires after its last generation, so a process that began near the end
+ * would use up a slot for every few actors. */
+#define INHERITED_MAX (UINT32_MAX - (1u << 24))
 
 /* ---- lineages ----------------------------------------------------------- */
 
@@ -376,7 +380,7 @@ void hti_relay_unref(struct hti_relay *relay)
     pthread_mutex_lock(&family->lock);
     family->numbers[relay->number].taken = false;
     family->numbers[relay->number].first_generation =
-        relay->last_generation + 1;
+        relay->last_generation < INHERITED_MAX ? relay->last_generation + 1 : 0;
     pthread_mutex_unlock(&family->lock);
     hti_wire_fini(&relay->wire);
     hti_wire_fini(&relay->questions);

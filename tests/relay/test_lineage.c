@@ -2,6 +2,7 @@
 /* test_lineage.c - what crashes, restarts and upgrades of a subprocess do to
  * its actors, their names and their callers, and what add-ons are told. */
 #include "actor/state/slot.h"
+#include "subprocess/parent/state.h"
 #include "tests/relay/scene.h"
 
 static struct witness a, b, old, new;
@@ -57,6 +58,25 @@ TEST(test_only_the_guilty_call_fails)
     run(2);
     SAW(&a, "HT_EFAILED(SIGSEGV) ");
     SAW(&b, "HT_ENOPROC(SIGSEGV) down:failed(SIGSEGV) ");
+}
+
+TEST(test_a_process_inherits_enough_generations)
+{
+    static const uint32_t last_and_next[][2] = {{7, 8}, {UINT32_MAX - 2, 0}};
+
+    for (size_t i = 0; i < 2; i++) {
+        struct hti_relay *relay = scene.processes[SHOP]->relay;
+        unsigned number = relay->number;
+
+        relay->last_generation = last_and_next[i][0];
+        relay->lineage->family->last_number = number - 1;
+        pipe_process_stop(scene.processes[SHOP]);
+        scene.processes[SHOP] = NULL;
+        run(10);
+        pipe_process_promote(start_next(&new, NULL));
+        assert_int_equal(hti_pid_process(new.ref.pid), number);
+        assert_int_equal(new.node->first_generation, last_and_next[i][1]);
+    }
 }
 
 static uint64_t blamed;
