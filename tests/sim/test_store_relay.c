@@ -2,6 +2,7 @@
 /* test_store_relay.c - a node uses the store, global names and singletons
  * although it cannot reach the leader. */
 #include <hardtack/kv.h>
+#include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/raft.pb-c.h>
 #include <hardtack/test.h>
@@ -134,6 +135,43 @@ static void cut_from_the_leader(ht_sim *sim, void *arg)
 TEST(test_cut_member)
 {
     run(cut_from_the_leader);
+}
+
+static void add_waiting(const ht_sample *sample, void *sum)
+{
+    if (strcmp(sample->name, "hardtack_store_requests_waiting") == 0) {
+        *(unsigned *)sum += (unsigned)sample->value;
+    }
+}
+
+static unsigned waiting_at(ht_sim *sim, unsigned node)
+{
+    unsigned sum = 0;
+
+    CHECK_OK(ht_metric_each(ht_sim_node(sim, node), add_waiting, &sum));
+    return sum;
+}
+
+static void cancel_passes_the_relay(ht_sim *sim, void *arg)
+{
+    ht_probe *probe = ht_probe_new(sim, A, NULL);
+
+    (void)arg;
+    let_lead(sim, 0);
+    keep_one_link(sim, A, 2);
+    ht_sim_partition(sim, 2, 0, true);
+    ht_sim_run(sim, GIVEN_UP_MS);
+    CHECK_OK(ht_probe_run(probe, watch, NULL));
+    ht_sim_run(sim, 3000);
+    HT_SIM_CHECK(sim, waiting_at(sim, 2) == 1);
+    CHECK_OK(ht_kill(ht_sim_node(sim, A), ht_probe_ref(probe)));
+    ht_sim_run(sim, 200);
+    HT_SIM_CHECK(sim, waiting_at(sim, 2) == 0);
+}
+
+TEST(test_cancelled_watch)
+{
+    run(cancel_passes_the_relay);
 }
 
 /* ---- global names and singletons ---------------------------------------- */

@@ -70,13 +70,12 @@ static void wait_and_again(struct hts_kv_pending_call *pending)
     uint64_t now = ht_now_ms(pending->front->node);
     uint32_t pause_ms = hti_backoff_next(
         &pending->pause, now, (uint32_t)ht_random(pending->front->node));
-    ht_timer_id timer;
 
     pending->hops = 0;
     if (pending->source == HTI_KV_FOR_FRONT ||
         now + pause_ms >= pending->deadline_ms || stops_last(pending->front) ||
-        ht_timer_start(pending->front->self, pause_ms, 0, pending, &timer) !=
-            HT_OK) {
+        ht_timer_start(pending->front->self, pause_ms, 0, pending,
+                       &pending->pause_timer) != HT_OK) {
         time_is_up(pending);
     }
 }
@@ -271,7 +270,7 @@ static ht_err call_member(struct hts_kv_pending_call *pending,
     return ht_call_name_async(front->self, pending->to, front->member_name,
                               pending->writes ? HTI_KV_WRITE : HTI_KV_ASK,
                               message.data, message.len, timeout_ms, on_reply,
-                              pending, NULL);
+                              pending, &pending->attempt);
 }
 
 /* The caller's request is the first field of the message.  With its length, it
@@ -297,7 +296,8 @@ static ht_err call_front(struct hts_kv_pending_call *pending,
               ? args.err
               : ht_call_name_async(pending->front->self, pending->to, name,
                                    pending->method, args.data, args.len,
-                                   timeout_ms, on_front_reply, pending, NULL);
+                                   timeout_ms, on_front_reply, pending,
+                                   &pending->attempt);
     ht_args_fini(&args);
     return err;
 }

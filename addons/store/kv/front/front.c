@@ -4,6 +4,7 @@
  * and returns their answers to the callers. */
 #include "addons/store/kv/front/front.h"
 
+#include <hardtack/call.h>
 #include <hardtack/layer.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
@@ -27,6 +28,8 @@
 #define SLOTS_MAX    (HTI_KV_CLIENTS_MAX / 32)
 #define PAUSE_MIN_MS 10u
 #define PAUSE_MAX_MS 200u
+/* A cancel that comes so shortly before the caller's deadline is a timeout. */
+#define TIMEOUT_SLACK_MS 250u
 
 struct hts_kv_slot {
     SLIST_ENTRY(hts_kv_slot) link;
@@ -125,6 +128,32 @@ void hts_kv_front_fail(struct hts_kv_pending_call *pending,
     pending->front->refused += pending->source == HTI_KV_FOR_CALLER;
     hts_kv_refuse(&answer, error, "%s", why);
     hts_kv_front_finish(pending, (ht_bytes){answer.data, answer.len});
+}
+
+/* The request may have ended since its call expired, so it is looked up.  After
+ * a timeout the attempt goes on, because it finds out whether its member is
+ * silent. */
+static void on_cancel(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    struct hts_kv_front *front = arg;
+    struct hts_kv_pending_call *pending = TAILQ_FIRST(&front->pending_calls);
+
+    while (pending != NULL && pending->call.id != call.id) {
+        pending = TAILQ_NEXT(pending, link);
+    }
+    if (state == HT_ECANCELLED && pending != NULL &&
+        ht_now_ms(front->node) + TIMEOUT_SLACK_MS < pending->wanted_ms &&
+        (ht_call_cancel(self, pending->attempt) == HT_OK ||
+         ht_timer_cancel(self, pending->pause_timer) == HT_OK)) {
+        pending_free(pending);
+    }
+}
+
+void hts_kv_front_heed_cancel(struct hts_kv_pending_call *pending)
+{
+    /* If this fails, the request lasts until it is answered. */
+    (void)!ht_call_watch(pending->front->self, pending->call, on_cancel, NULL,
+                         pending->front);
 }
 
 /* ---- the beginning of a pending call

@@ -160,6 +160,9 @@ struct hts_kv_pending_call {
      * cut short at this time, because its member would then count as silent. */
     uint64_t wanted_ms;
     struct hti_backoff pause;
+    /* The latest pause and the latest attempt.  Only one is under way. */
+    ht_timer_id pause_timer;
+    ht_call_id attempt;
     unsigned hops;
     bool maybe_done;           /* an earlier attempt may have been done */
     enum hts_kv_error refusal; /* of an attempt after that; 0: none */
@@ -185,6 +188,9 @@ bool hts_kv_front_identify(struct hts_kv_pending_call *pending,
                            RequestId *ret_id);
 /* Allocates the message, for the caller to fill in; NULL without memory. */
 uint8_t *hts_kv_front_message(struct hts_kv_pending_call *pending, size_t len);
+/* Makes the request end as soon as its caller cancels it.  That is for long
+ * polls, which hold a place here and at a member. */
+void hts_kv_front_heed_cancel(struct hts_kv_pending_call *pending);
 /* Ends the request with an answer in the form of request/error.h. */
 void hts_kv_front_finish(struct hts_kv_pending_call *pending, ht_bytes answer);
 /* Each of these three functions ends the request, now or later.  The first

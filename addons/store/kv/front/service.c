@@ -230,6 +230,9 @@ static void serve(struct hts_kv_front *front,
         ht_set_background(front->self, false);
     }
     to->wanted_ms = ht_msg_deadline_ms(msg);
+    if (method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES) {
+        hts_kv_front_heed_cancel(to);
+    }
     if (method->command != 0
             ? !pack_write(to, method, request)
             : !pack_ask(to, method, request, ht_msg_from(msg))) {
@@ -266,6 +269,9 @@ static ht_err relay(struct hts_kv_front *front, const ht_msg *msg, ht_call call)
     to->writes = strcmp(ht_msg_variant(msg), HTI_KV_WRITE) == 0;
     to->more_ms = HTI_KV_WAIT_MAX; /* it may be a long poll */
     to->wanted_ms = ht_msg_deadline_ms(msg);
+    if (!to->writes) {
+        hts_kv_front_heed_cancel(to);
+    }
     at = hts_kv_front_message(to, (size_t)(in.end - in.p));
     if (at == NULL) {
         hts_kv_front_fail(to, HTI_KV_OVERLOAD, "out of memory");

@@ -10,6 +10,7 @@
 #include <hardtack/call.h>
 #include <hardtack/layer.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/request/client.h"
@@ -32,6 +33,14 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
         (void)hts_kv_refuse(&member->kv->answer, HTI_KV_UNKNOWN,
                             "no leader has answered in time");
         hts_kv_member_answer(member, relayed->call);
+    }
+}
+
+static void on_cancel(ht_actor *self, ht_call call, ht_err state, void *id)
+{
+    (void)call;
+    if (state == HT_ECANCELLED) {
+        (void)ht_call_cancel(self, (ht_call_id){(uintptr_t)id});
     }
 }
 
@@ -63,5 +72,10 @@ bool hts_kv_member_relay(struct hts_kv_member *member,
         return false;
     }
     (void)ht_call_set_drop(member->self, id, free);
+    /* It may be a long poll, which holds a place until it is cancelled. */
+    if (strcmp(ht_msg_variant(msg), HTI_KV_ASK) == 0) {
+        (void)!ht_call_watch(member->self, call, on_cancel, NULL,
+                             (void *)(uintptr_t)id.id);
+    }
     return true;
 }

@@ -12,6 +12,7 @@
  * that the watcher still needs, the watcher is told that they were
  * compacted. */
 #include <hardtack/args.h>
+#include <hardtack/call.h>
 #include <hardtack/client.pb-c.h>
 #include <hardtack/layer.h>
 #include <hardtack/service.h>
@@ -378,6 +379,21 @@ void hts_kv_watch(struct hts_kv_member *member,
     }
 }
 
+/* The watcher may have ended since its call expired, so it is looked up. */
+static void on_cancel(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    struct hts_kv_member *member = arg;
+    struct hts_kv_watcher *watcher =
+        hts_kv_watchers_from(&member->watchers, HTS_KV_BY_ID,
+                             &(struct hts_kv_watcher){.call = call});
+
+    (void)self;
+    if (state == HT_ECANCELLED && watcher != NULL &&
+        watcher->call.id == call.id) {
+        drop(member, watcher);
+    }
+}
+
 bool hts_kv_wait(struct hts_kv_member *member,
                  const ChangesRequest *request,
                  bool hides_records,
@@ -400,6 +416,8 @@ bool hts_kv_wait(struct hts_kv_member *member,
             request->limit > 0 ? request->limit : HTI_KV_RANGE_DEFAULT;
         watcher->until_ms = now_ms(member) + request->wait_ms;
         enter(member, watcher);
+        /* If this fails, a cancelled call keeps its place until until_ms. */
+        (void)!ht_call_watch(member->self, call, on_cancel, NULL, member);
     }
     return watcher != NULL;
 }

@@ -34,6 +34,7 @@ static int compare(enum hts_kv_order by,
         order = hti_then(0, a->ref.node, b->ref.node);
         order = hti_then(order, a->ref.pid, b->ref.pid);
         order = hti_then(order, a->id, b->id);
+        order = hti_then(order, a->call.id, b->call.id);
     }
     return hti_then(order, a->serial, b->serial);
 }

@@ -22,7 +22,7 @@
 
 enum hts_kv_order {
     HTS_KV_BY_TIME, /* wake_ms */
-    HTS_KV_BY_ID,   /* ref, then id */
+    HTS_KV_BY_ID,   /* ref, then id, then call */
     HTS_KV_BY_MONITOR,
     HTS_KV_BY_KEY,  /* only those that are current */
     HTS_KV_BLOCKED, /* only the blocked ones, by ref and id */
@@ -69,8 +69,8 @@ struct hts_kv_watchers {
 };
 
 void hts_kv_watchers_init(struct hts_kv_watchers *all);
-/* Adds a watcher, which is due at first.  Its filter, id, ref and monitor must
- * not change afterwards. */
+/* Adds a watcher, which is due at first.  Its filter, id, ref, call and monitor
+ * must not change afterwards. */
 void hts_kv_watchers_add(struct hts_kv_watchers *all, struct hts_kv_watcher *w);
 void hts_kv_watchers_remove(struct hts_kv_watchers *all,
                             struct hts_kv_watcher *w);
