@@ -50,6 +50,7 @@ STAGES = {
     "tests/storage/test_postgres*": "ci",
     "tests/view/test_metrics_text.c::test_promtool_takes_them": "ci",
     "tests/raft/test_failed_calls.c::*": "ci",
+    "tests/age/test_peers.c::*": "release",
     "tests/threads/*::test_fresh_seeds*": "release",
     "tests/threads/*": "ci",
     "tests/cross/rollouts.py::each_node_is_replaced": "ci",
