@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/os/machine.h"
 
+#include <fcntl.h>
 #include <limits.h>
+#include <malloc.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -257,4 +259,29 @@ uint64_t hti_machine_memory(void)
                          : limit;
 
     return bytes != NO_LIMIT ? bytes : 0;
+}
+
+/* ---- the memory in use -------------------------------------------------- */
+
+uint64_t hti_machine_resident(void)
+{
+    int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    char text[64] = "";
+    const char *pages;
+
+    if (fd < 0) {
+        return 0;
+    }
+    pages = read(fd, text, sizeof(text) - 1) > 0 ? strchr(text, ' ') : NULL;
+    (void)close(fd);
+    return pages != NULL
+               ? strtoull(pages, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE)
+               : 0;
+}
+
+void hti_machine_trim_heap(void)
+{
+#ifdef __GLIBC__
+    (void)malloc_trim(0);
+#endif
 }

@@ -13,7 +13,6 @@
  */
 #include "addons/store/raft/budget.h"
 
-#include <malloc.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/param.h>
@@ -63,13 +62,11 @@ struct hts_budget hts_budget_here(const char *directory)
  * are all rewritten could take twice its size. */
 void hts_budget_trim_heap(void)
 {
-#ifdef __GLIBC__
     uint64_t memory_bytes = hti_machine_memory();
     struct rusage usage;
 
     if (memory_bytes != 0 && getrusage(RUSAGE_SELF, &usage) == 0 &&
         (uint64_t)usage.ru_maxrss * KIB > memory_bytes / 8 * 5) {
-        (void)malloc_trim(0);
+        hti_machine_trim_heap();
     }
-#endif
 }
