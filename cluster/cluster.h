@@ -154,6 +154,10 @@ HT_MUSTUSE ht_err hti_cluster_new(ht_node *node,
                                   struct hti_cluster **ret_cluster);
 /* Registers the metrics of links with node; peerinfo.c has their table. */
 HT_MUSTUSE ht_err hti_cluster_show_metrics(ht_node *node);
+/* Estimates the memory of the node's links and their outboxes. */
+uint64_t hti_cluster_bytes(ht_node *node);
+/* Stores that estimate in *bytes, unless the cluster is locked. */
+void hti_cluster_try_bytes(ht_node *node, uint64_t *bytes);
 /* Stops dialling and asks every connection to close.  The transport must still
  * call hti_link_conn_closed() for each of them. */
 void hti_cluster_stop(struct hti_cluster *cluster);

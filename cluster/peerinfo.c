@@ -193,6 +193,43 @@ ht_err ht_nodes_follow(ht_actor *self)
     return hti_directory_follow_nodes(self, ht_peer_each);
 }
 
+/* ---- memory of links ---------------------------------------------------- */
+
+static uint64_t bytes_of_links(const struct hti_cluster *c)
+{
+    const struct hti_link *link;
+    uint64_t bytes = 0;
+
+    TAILQ_FOREACH (link, &c->links, entry) {
+        struct hti_outbox_stats stats;
+
+        hti_outbox_stats(link->outbox, &stats);
+        bytes += sizeof(*link) + stats.queued_bytes;
+    }
+    return bytes;
+}
+
+uint64_t hti_cluster_bytes(ht_node *node)
+{
+    struct hti_cluster *c = cluster_of(node);
+    uint64_t bytes;
+
+    pthread_mutex_lock(&c->lock);
+    bytes = bytes_of_links(c);
+    pthread_mutex_unlock(&c->lock);
+    return bytes;
+}
+
+void hti_cluster_try_bytes(ht_node *node, uint64_t *bytes)
+{
+    struct hti_cluster *c = cluster_of(node);
+
+    if (pthread_mutex_trylock(&c->lock) == 0) {
+        *bytes = bytes_of_links(c);
+        pthread_mutex_unlock(&c->lock);
+    }
+}
+
 /* ---- metrics of links --------------------------------------------------- */
 
 struct row {

@@ -95,6 +95,24 @@ bool hti_timer_any(const ht_actor *self)
     return self->timers_used > (self->expiry != NULL ? 1u : 0u);
 }
 
+/* ---- memory ------------------------------------------------------------- */
+
+/* Only the timers of the public functions are counted, so that a call does not
+ * pay for the gauge. */
+static void count(struct hti_timer *t, size_t message_bytes)
+{
+    t->counted_bytes =
+        (uint32_t)(sizeof(*t) + sizeof(struct hti_timer_place) + message_bytes);
+    atomic_fetch_add_explicit(&t->node->scheds[t->deadline.sched].timer_bytes,
+                              t->counted_bytes, memory_order_relaxed);
+}
+
+static void uncount(const struct hti_timer *t)
+{
+    atomic_fetch_sub_explicit(&t->node->scheds[t->deadline.sched].timer_bytes,
+                              t->counted_bytes, memory_order_relaxed);
+}
+
 /* ---- lifecycle ---------------------------------------------------------- */
 
 void hti_timer_unref(struct hti_timer *t)
@@ -252,6 +270,7 @@ void hti_timer_end(ht_actor *self)
 {
     for (uint32_t i = 0; i < self->timers_cap; i++) {
         if (self->timers[i].timer != NULL) {
+            uncount(self->timers[i].timer);
             hti_timer_stop(self, self->timers[i].timer);
         }
     }
@@ -269,6 +288,7 @@ bool hti_timer_arrive(ht_actor *self, struct hti_timer *t)
     if (t->is_spare) {
         t->stopped = true;
     } else if (t->interval_ns == 0) {
+        uncount(t);
         displace(self, t);
         atomic_store_explicit(&t->stopped, true, memory_order_relaxed);
         hti_timer_unref(t);
@@ -298,6 +318,7 @@ ht_err ht_timer_start(ht_actor *self,
         return err;
     }
     t->arg = arg;
+    count(t, 0);
     if (ret_timer != NULL) {
         ret_timer->id = t->id;
     }
@@ -325,6 +346,7 @@ ht_err ht_send_after(ht_actor *self,
     t->msg = *msg;
     t->msg->item.timed = true;
     t->to = to;
+    count(t, sizeof(ht_msg) + t->msg->args.len);
     *msg = NULL;
     if (ret_timer != NULL) {
         ret_timer->id = t->id;
@@ -356,6 +378,7 @@ ht_err ht_timer_cancel(ht_actor *self, ht_timer_id timer)
     if (t == NULL || t->for_answers) {
         return HT_ENOENT;
     }
+    uncount(t);
     hti_timer_stop(self, t);
     return HT_OK;
 }

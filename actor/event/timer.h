@@ -23,7 +23,9 @@ struct hti_timer {
     void *arg;
     bool for_answers; /* calls hti_answer_expire() */
     bool is_spare;    /* see hti_timer_spare_new() */
-    ht_msg *msg;      /* of ht_send_after() */
+    /* Its share of the memory gauge; 0 for the timers of calls and waits. */
+    uint32_t counted_bytes;
+    ht_msg *msg; /* of ht_send_after() */
     ht_ref to;
 };
 

@@ -39,6 +39,8 @@ void hti_directory_free(struct hti_directory *directory);
 
 /* Estimates the memory that the names and groups take. */
 size_t hti_directory_bytes(struct hti_directory *directory);
+/* Stores that estimate in *bytes, unless the directory is locked. */
+void hti_directory_try_bytes(struct hti_directory *directory, uint64_t *bytes);
 
 /* Gives a local actor a name.  Fails with HT_EEXIST if the name is taken,
  * HT_EINVAL if it is invalid, HT_ENOPROC and HT_ENOMEM. */

@@ -35,12 +35,11 @@ static size_t bytes_with_keys(const void *table, size_t size)
     return bytes_of(first->tbl->num_items, size + key_bytes / sampled);
 }
 
-size_t hti_directory_bytes(struct hti_directory *dir)
+static size_t estimate(const struct hti_directory *dir)
 {
     const struct hti_dir_peer *peer;
     size_t bytes;
 
-    pthread_mutex_lock(&dir->lock);
     bytes = bytes_with_keys(dir->names, sizeof(*dir->names)) +
             bytes_with_keys(dir->known, sizeof(*dir->known)) +
             bytes_with_keys(dir->groups, GROUP_BYTES) +
@@ -50,6 +49,23 @@ size_t hti_directory_bytes(struct hti_directory *dir)
     for (peer = dir->peers; peer != NULL; peer = peer->hh.next) {
         bytes += bytes_of(peer->places_count, sizeof(struct hti_dir_place));
     }
+    return bytes;
+}
+
+size_t hti_directory_bytes(struct hti_directory *dir)
+{
+    size_t bytes;
+
+    pthread_mutex_lock(&dir->lock);
+    bytes = estimate(dir);
     pthread_mutex_unlock(&dir->lock);
     return bytes;
+}
+
+void hti_directory_try_bytes(struct hti_directory *dir, uint64_t *bytes)
+{
+    if (pthread_mutex_trylock(&dir->lock) == 0) {
+        *bytes = estimate(dir);
+        pthread_mutex_unlock(&dir->lock);
+    }
 }

@@ -192,6 +192,7 @@ struct hti_sched {
     _Alignas(128) struct hti_spin slots_lock;
     _Atomic(ht_actor *) free_slots; /* written under slots_lock */
     _Atomic uint64_t spawned, ended;
+    _Atomic uint64_t timer_bytes; /* the sum of hti_timer.counted_bytes */
 };
 
 /* ---- calls in flight ---------------------------------------------------- */

@@ -3,11 +3,11 @@
  * listeners. */
 #include <dirent.h>
 #include <hardtack/metrics.h>
-#include <stdio.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
+#include "actor/memory.h"
 #include "base/os/clock.h"
+#include "node/os/machine.h"
 #include "node/server/server.h"
 #include "node/telemetry/metrics.h"
 
@@ -48,24 +48,9 @@ static uint64_t open_files(void)
     return count > 3 ? count - 3 : 0;
 }
 
-static uint64_t resident_bytes(void)
-{
-    FILE *in = fopen("/proc/self/statm", "re");
-    unsigned long long pages = 0;
-
-    if (in == NULL) {
-        return 0;
-    }
-    if (fscanf(in, "%*u %llu", &pages) != 1) {
-        pages = 0;
-    }
-    (void)fclose(in);
-    return pages * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
 static void read_process(ht_metric_rows *rows, void *arg)
 {
-    struct process row = {.resident_bytes = resident_bytes(),
+    struct process row = {.resident_bytes = hti_machine_resident(),
                           .open_files = open_files()};
     struct rlimit files = {0};
 
@@ -73,6 +58,40 @@ static void read_process(ht_metric_rows *rows, void *arg)
     row.cpu_us = hti_read_clock_ns(CLOCK_PROCESS_CPUTIME_ID) / 1000;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     row.files_max = files.rlim_cur;
+    ht_metrics_row(rows, &row, NULL);
+}
+
+/* ---- memory ------------------------------------------------------------- */
+
+struct memory_row {
+    struct hti_memory runtime;
+    uint64_t links;
+};
+
+static const ht_metric memory_table[] = {
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, runtime.actors), "kind=\"actors\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, runtime.mailboxes),
+     "kind=\"mailboxes\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, runtime.calls), "kind=\"calls\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, runtime.timers), "kind=\"timers\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, runtime.stacks), "kind=\"stacks\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, runtime.directory),
+     "kind=\"directory\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, links), "kind=\"links\""},
+};
+
+static void read_memory(ht_metric_rows *rows, void *arg)
+{
+    struct memory_row row = {.links = hti_cluster_bytes(arg)};
+
+    hti_memory_count(arg, &row.runtime);
     ht_metrics_row(rows, &row, NULL);
 }
 
@@ -144,6 +163,10 @@ ht_err hti_server_show_metrics(ht_node *node)
     if (err == HT_OK) {
         err = ht_metrics_add(node, process_table, COUNT(process_table),
                              read_process, node);
+    }
+    if (err == HT_OK) {
+        err = ht_metrics_add(node, memory_table, COUNT(memory_table),
+                             read_memory, node);
     }
     if (hti_server_of(node)->child != NULL) {
         return err; /* the rest describes the node, which the parent shows */

@@ -16,7 +16,7 @@ ROUNDS = 20  # of workload_plugin.c
 UNLIKE = {
     "they measure time": r"hardtack_node_start_time_seconds|.*_seconds_total|hardtack_peer_(round_trip|busy)_seconds"
                          r"|hardtack_(handlers_slow|schedulers_taken)_total",
-    "each process has its own": r"process_.*|hardtack_stacks",
+    "each process has its own": r"process_.*|hardtack_stacks|hardtack_memory_bytes",
     "heartbeats count too": r"hardtack_peer_((sent|received)_(bytes|frames)_total|outbox_bytes|queued)",
     "the actors of Hardtack count too": r"hardtack_(actors|actors_runnable|timers|timers_fired_total|messages_handled_total)",
     "each process sees the groups of the whole node": r"hardtack_groups",
