@@ -75,6 +75,7 @@ static ht_err server_new(struct hti_settings *settings,
     }
     memset(server, 0, sizeof(*server));
     server->settings = settings;
+    server->threads.trims = !settings->c.more->no_heap_trim;
     server->platform = (struct hti_platform){.host = &hti_server_host_ops,
                                              .io = &hti_server_cluster_io,
                                              .arg = server};

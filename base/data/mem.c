@@ -337,7 +337,30 @@ void hti_free(void *data)
     }
 }
 
+void hti_depots_empty(void)
+{
+    pthread_once(&depots_once, depots_init);
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        struct depot *depot = &depots[class];
+        struct hti_block *batch, *next;
+
+        pthread_mutex_lock(&depot->lock);
+        batch = depot->batches;
+        depot->batches = NULL;
+        depot->count = 0;
+        pthread_mutex_unlock(&depot->lock);
+        for (; batch != NULL; batch = next) {
+            next = batch->next_batch;
+            free_chain(batch);
+        }
+    }
+}
+
 #else /* let the sanitizer see every block */
+
+void hti_depots_empty(void)
+{
+}
 
 void *hti_alloc(size_t size)
 {

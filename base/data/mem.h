@@ -21,6 +21,10 @@ void *hti_alloc(size_t size);
 void *hti_zalloc(size_t size);
 void hti_free(void *block); /* does nothing for NULL */
 
+/* Frees the cached blocks that all threads share.  After a backlog they lie all
+ * over the heap, and each would keep its page from going back to the system. */
+void hti_depots_empty(void);
+
 /* For tests: makes the nth allocation from now fail (1 is the next one); 0
  * turns it off.  Applies to the whole process. */
 void hti_alloc_fail_after(long n);

@@ -236,7 +236,11 @@ typedef struct ht_config_more {
     /* The names that the nodes of roles may take. */
     const ht_role_name *role_names;
     size_t role_names_count;
-    uint64_t reserved[25]; /* must be zero */
+    /* If true, the node does not return the heap's free pages to the system
+     * after a backlog.  Threads that allocate memory may wait for such a trim.
+     */
+    bool no_heap_trim;
+    uint64_t reserved[24]; /* must be zero */
 } ht_config_more;
 
 /**

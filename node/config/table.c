@@ -113,6 +113,11 @@ static const ht_setting node[] = {
          "Always send through the socket to subprocesses and to nodes on "
          "Unix sockets.  Otherwise two processes of one user exchange their "
          "messages through shared memory, 2 MiB for each link."},
+    {.name = "no_heap_trim",
+     PROGRAM(BOOL, more.no_heap_trim),
+     .help = "Keep the memory that a backlog has used.  Otherwise the node and "
+             "its subprocesses return it to the system, and threads that "
+             "allocate memory may wait meanwhile."},
     {.name = "admin_socket",
      PROGRAM(TEXT, admin_socket),
      .value = "PATH | none",

@@ -9,6 +9,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "node/loop/loop.h"
+#include "node/os/machine.h"
 
 #define LOOK_MS  10
 #define SPARE_MS 60000 /* how long a thread without a loop waits for one */
@@ -209,9 +210,42 @@ static bool look(struct hti_loop_threads *threads)
     return !seen.quiet || is_short;
 }
 
+static void *trimmer_main(void *arg)
+{
+    struct hti_loop_thread *t = arg;
+
+    pthread_setname_np(pthread_self(), "ht-trim");
+    hti_depots_empty();
+    hti_machine_trim_heap();
+    pthread_mutex_lock(&t->threads->lock);
+    t->ended = true;
+    pthread_mutex_unlock(&t->threads->lock);
+    return NULL;
+}
+
+/* Starts a trim if one is due, and releases the lock while it counts.  If the
+ * thread cannot start, the trim is due again five seconds later. */
+static void follow_memory(struct hti_loop_threads *threads,
+                          struct hti_trim_counts *counts)
+{
+    struct hti_loop_thread *trimmer = &threads->trimmer;
+    uint64_t now_ms = hti_monotonic_ms(), bytes;
+
+    pthread_mutex_unlock(&threads->lock);
+    bytes = hti_trim_count(counts, threads->node, now_ms);
+    pthread_mutex_lock(&threads->lock);
+    if (hti_trim_note(&threads->trim, bytes, now_ms) &&
+        hti_trim_is_worthwhile(&threads->trim, hti_machine_resident()) &&
+        (!trimmer->started || trimmer->ended) &&
+        thread_start(trimmer, trimmer_main)) {
+        threads->trim = (struct hti_trim){0};
+    }
+}
+
 static void *watchdog_main(void *arg)
 {
     struct hti_loop_threads *threads = ((struct hti_loop_thread *)arg)->threads;
+    struct hti_trim_counts counts = {0};
     unsigned quiet = 0;
 
     pthread_setname_np(pthread_self(), "ht-keeper");
@@ -226,6 +260,9 @@ static void *watchdog_main(void *arg)
         quiet = look(threads) ? 0 : quiet + 1;
         if (quiet >= QUIET_LOOKS) {
             quiet = doze(threads) ? QUIET_LOOKS + 1 : 0;
+        }
+        if (threads->trims) {
+            follow_memory(threads, &counts);
         }
     }
     pthread_mutex_unlock(&threads->lock);
@@ -249,6 +286,7 @@ int hti_loop_threads_start(struct hti_loop_threads *threads,
     threads->node = loops[0].node;
     threads->unblocked = unblocked;
     threads->watchdog.threads = threads->reporter.threads = threads;
+    threads->trimmer.threads = threads;
     pthread_mutex_lock(&threads->lock);
     threads->waiting = UINT64_MAX >> (64 - loops_count);
     code = start_missing(threads) &&
@@ -280,6 +318,7 @@ void hti_loop_threads_stop(struct hti_loop_threads *threads)
     /* The watchdog is joined first, because it starts other threads. */
     thread_join(&threads->watchdog);
     thread_join(&threads->reporter);
+    thread_join(&threads->trimmer);
     for (unsigned i = 0; i < threads->loops_count; i++) {
         hti_loop_end(&threads->loops[i]);
     }

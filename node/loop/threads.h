@@ -12,7 +12,8 @@
  * connected however many handlers block.
  *
  * The watchdog checks every 10 ms.  When no callback runs and all loops sleep,
- * it dozes: it checks only once a second, until an actor runs.
+ * it dozes: it checks only once a second, until an actor runs.  It also follows
+ * the node's memory, and starts a thread when the heap needs a trim (trim.h).
  *
  * Thread: any.  Lifetime: that of the node's struct hti_server. */
 #ifndef HTI_NODE_LOOP_THREADS_H
@@ -22,6 +23,7 @@
 #include <stdatomic.h>
 
 #include "actor/runtime.h"
+#include "node/loop/trim.h"
 
 struct hti_loop;
 struct hti_loop_threads;
@@ -38,6 +40,7 @@ struct hti_loop_threads {
     unsigned loops_count;
     ht_node *node;
     const sigset_t *unblocked; /* see hti_thread_start() */
+    bool trims;                /* The owner sets it before the start. */
     /* The watchdog dozes until hti_loop_threads_rouse() is called. */
     _Atomic bool dozes;
     /* Too many threads are in long callbacks, so the loops run no actors. */
@@ -57,8 +60,10 @@ struct hti_loop_threads {
     bool is_short;  /* there are too few threads */
     bool is_news;   /* the shortage has not been logged yet */
     bool ending;
+    struct hti_trim trim;
     struct hti_loop_thread watchdog;
     struct hti_loop_thread reporter; /* lives while there is something to log */
+    struct hti_loop_thread trimmer;  /* lives while it trims the heap */
     struct hti_loop_thread all[HTI_THREADS_MAX(HTI_SCHEDS_MAX)];
 };
 

@@ -523,7 +523,8 @@ static void write_birth(const struct hti_process *process,
     const char *const texts[HTI_BIRTH_TEXTS] = {
         [HTI_BIRTH_PLUGIN] = spec->plugin != NULL ? spec->plugin : "",
         [HTI_BIRTH_ARGS] = spec->args,
-        [HTI_BIRTH_ZONE] = c->zone != NULL ? c->zone : ""};
+        [HTI_BIRTH_ZONE] = c->zone != NULL ? c->zone : "",
+        [HTI_BIRTH_NO_TRIM] = c->more->no_heap_trim ? "yes" : ""};
 
     hti_bytes_put(out, &birth, sizeof(birth));
     for (size_t i = 0; i < HTI_BIRTH_TEXTS; i++) {

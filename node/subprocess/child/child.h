@@ -18,6 +18,7 @@ struct hti_child {
     const char *texts[HTI_BIRTH_TEXTS];
     char name[HTI_NAME_BYTES_MAX + 1]; /* the parent's, split at the @ */
     ht_config config;                  /* with which the node is started */
+    ht_config_more more;
 };
 
 /* Returns whether the next node that starts will be a subprocess. */

@@ -46,6 +46,7 @@ enum hti_birth_text {
     HTI_BIRTH_PLUGIN,
     HTI_BIRTH_ARGS,
     HTI_BIRTH_ZONE,
+    HTI_BIRTH_NO_TRIM, /* not empty: the parent has no_heap_trim */
     HTI_BIRTH_TEXTS
 };
 
