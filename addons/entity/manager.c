@@ -84,6 +84,7 @@ static void tick(struct hte_manager *manager)
     hte_slots_tick(manager);
     hte_serve_early(manager, false);
     hte_watch_tick(manager);
+    hte_sweep_tick(manager);
     for (struct hte_queue_node *s = manager->marked_types.first, *next;
          s != NULL; s = next) {
         next = s->next;
@@ -128,6 +129,7 @@ static ht_err on_init(ht_actor *self, void *arg)
     manager->ref = ht_self(self);
     manager->layer.after = after;
     manager->due_timer.fire = on_due;
+    manager->sweep.renew_ms = HTE_RENEW_MS;
     manager->id = ht_random(manager->node) | 1;
     ht_set_layer(self, &manager->layer);
     err = err == HT_OK ? hte_lease_init(manager) : err;

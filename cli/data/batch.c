@@ -157,14 +157,17 @@ int data_batch_add(struct data_batch *batch,
 
 int data_batch_end(struct data_batch *batch, int code)
 {
+    const char *done =
+        batch->request.what >= DATA_WRITING(PURGE) ? "deleted" : "written";
+
     data_progress_end();
     if (batch->client->json) {
         (void)pb_json_print(json_pack(
-            "{sI sI sI}", "written", (json_int_t)batch->written, "unchanged",
+            "{sI sI sI}", done, (json_int_t)batch->written, "unchanged",
             (json_int_t)batch->equal, "refused", (json_int_t)batch->refused));
     } else {
-        say("%" PRIu64 " written, %" PRIu64 " unchanged, %" PRIu64 " refused\n",
-            batch->written, batch->equal, batch->refused);
+        say("%" PRIu64 " %s, %" PRIu64 " unchanged, %" PRIu64 " refused\n",
+            batch->written, done, batch->equal, batch->refused);
     }
     code = code == EXIT_OK && batch->refused > 0 ? EXIT_FAILED : code;
     data_batch_free(batch);

@@ -19,19 +19,20 @@
 struct data_given {
     struct cli cli;
     const char *prefix, *where;
-    bool raw, replace, force, literal;
+    bool raw, replace, force, literal, empty;
 };
 extern struct data_given data_given;
 
 /* ---- the commands; each takes &data_given, and returns an exit code ------ */
 
 extern const ht_setting data_export_options[], data_import_options[],
-    data_resume_options[];
+    data_purge_options[], data_resume_options[];
 int data_check_export(void *given);
 int data_export(void *given);
 int data_import(void *given);
 int data_rewrite(void *given);
 int data_delete(void *given);
+int data_purge(void *given);
 int data_pause(void *given);
 int data_resume(void *given);
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rewrite.c - implements `hardtack entities rewrite` and `delete`, which write
- * entities without reading a file. */
+/* rewrite.c - implements `hardtack entities rewrite`, `delete` and `purge`,
+ * which change entities without reading a file. */
 #include <stddef.h>
 
+#include "addons/entity/inner.pb-c.h"
 #include "cli/data/batch.h"
 
 /* All owners must have the version of the host that has read the first page. */
@@ -67,6 +68,57 @@ int data_rewrite(void *given)
         code = end_rewrite(batch);
     }
     return data_batch_end(batch, code);
+}
+
+const ht_setting data_purge_options[] = {
+    {.name = "empty",
+     CLI_OPTION(BOOL, data_given, empty),
+     .help = "Also delete the empty records that are not marked as forgotten, "
+             "such as those of release 0.6.0 and earlier."},
+    {.name = NULL}};
+
+/* Only the empty records are sent, so that no other entity is held up.  Their
+ * owners look at them again. */
+static int purge_page(const Hardtack__Entity__ScanReply *page, void *arg)
+{
+    struct data_batch *batch = arg;
+    int code = EXIT_OK;
+
+    batch->request.version = page->version;
+    for (size_t i = 0; code == EXIT_OK && i < page->n_entries; i++) {
+        const Hardtack__Entity__Entry *entry = page->entries[i];
+        Hardtack__Hub__Record *record = hardtack__hub__record__unpack(
+            NULL, entry->data.len, entry->data.data);
+
+        if (record != NULL && entry->fault[0] == '\0' &&
+            record->state.len + record->n_posts + record->n_answers == 0) {
+            code = data_batch_add(batch, entry->id, NULL, 0, 0);
+        } else {
+            batch->equal++;
+        }
+        hardtack__hub__record__free_unpacked(record, NULL);
+    }
+    return code;
+}
+
+int data_purge(void *given)
+{
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    struct data_given *in = given;
+    struct data_batch *batch = begin(&in->cli.client, in->cli.arguments[0]);
+    int code;
+
+    if (batch == NULL) {
+        return EXIT_FAILED;
+    }
+    batch->request.what =
+        in->empty ? DATA_WRITING(PURGE_EMPTY) : DATA_WRITING(PURGE);
+    request.type = batch->request.type;
+    request.raw = true;
+    code = data_each_page(batch->client, request, purge_page, batch);
+    return data_batch_end(batch,
+                          code == EXIT_OK ? data_batch_send(batch) : code);
 }
 
 int data_delete(void *given)

@@ -557,6 +557,14 @@ static const struct command commands[] = {
      WORKS,
      .arguments = "TYPE/ID",
      .most = 1},
+    {.name = "purge",
+     .help = "Delete the records of a type's forgotten entities now.  Awake "
+             "entities of the same shards may be put to sleep, as in a move.",
+     .run = data_purge,
+     .options = data_purge_options,
+     WORKS,
+     .arguments = "TYPE",
+     .most = 1},
     {.name = "pause",
      .help = "Make the calls and posts of a type wait.  The command returns "
              "when its entities can no longer change.",

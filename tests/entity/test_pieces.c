@@ -102,8 +102,9 @@ TEST(test_a_forgotten_entity_leaves_no_pieces)
     CHECK(entity_a()->pieces > 0);
     outage(5000);
     CHECK_OK(CALL(0, DEED(.forget = true), A));
-    world_run(HTE_ANSWER_MS + 2000);
-    CHECK(way_bytes() < bytes + 200 && stored_answers(A) == 0);
+    world.nodes[0].manager->sweep.renew_ms = 60000;
+    world_run(HTE_ANSWER_MS + 70000);
+    CHECK(way_bytes() < bytes && stored_answers(A) == 0);
 }
 
 TEST(test_a_record_that_shrinks_is_written_whole)

@@ -37,6 +37,11 @@
 static char names[DIARIES][8] = {"diary/a", "diary/b", "diary/c",
                                  "diary/d", "diary/e", "diary/f"};
 
+/* These pass a post on and forget themselves, so their records come and go. */
+#define RELAYS 256
+static char relays[RELAYS][12];
+static unsigned relayed;
+
 static struct op {
     struct world_call call;
     unsigned diary, node;
@@ -72,6 +77,7 @@ static struct run {
 static struct {
     uint64_t answered, failed, posts, given_up, copies, repeated, cancelled,
         told, pieces, process_crashes, upgrades, restores, undone, signature;
+    uint64_t deleted;
 } total;
 
 static unsigned below(unsigned n)
@@ -186,12 +192,23 @@ static void make_call(unsigned node, unsigned diary)
     struct op *op = op_new(node, diary);
     Diary__Posting *posting = POSTING(.deed = DEED(.entry = 0));
     Deed *deed = DEED(.entry = op->entry);
+    Diary__Posting *via =
+        POSTING(.deed = DEED(.forget = true, .post = posting));
     unsigned kind = below(10);
 
     if (kind < 3) {
         deed->entry = op->entry = 0;
     } else if (kind < 5) {
         add_post(op, deed->post = posting);
+        /* A relay is used once, because forgetting cancels earlier posts. */
+        if (posting->to != NULL && posting->tries == 0 &&
+            world.type.storage == NULL && relayed < RELAYS) {
+            (void)snprintf(relays[relayed], sizeof(relays[0]), "diary/%u",
+                           relayed % RELAYS);
+            posting->after_ms /= 10;
+            via->to = relays[relayed++];
+            deed->post = via;
+        }
     } else if (kind == 5) {
         add_twin(op, deed);
     } else if (kind == 6 && !world.type.interleave) {
@@ -405,6 +422,8 @@ static void choose_world(uint64_t seed, bool trace)
         world_new(&(struct sim_options){
             .seed = seed, .nodes = 2 + (unsigned)(seed % 3), .trace = trace});
     }
+    relayed = 0;
+    world.renew_ms = 600;
     world.delay_ms = below(30);
     world.hurry = below(25);
     world.type.storage = world.on_table || below(2) ? &way_storage : NULL;
@@ -451,8 +470,9 @@ static void choose_world(uint64_t seed, bool trace)
  */
 static bool has_posts(unsigned diary)
 {
-    static struct world_call again[DIARIES];
-    Hardtack__Hub__Record *record = way_record(names[diary]);
+    static struct world_call again[DIARIES + RELAYS];
+    char *name = diary < DIARIES ? names[diary] : relays[diary - DIARIES];
+    Hardtack__Hub__Record *record = way_record(name);
     bool has = record->n_posts > 0;
 
     if (has && record->posts[0]->set_aside) {
@@ -462,8 +482,7 @@ static bool has_posts(unsigned diary)
                                            .timeout_ms = 900};
         world_call(0, &again[diary],
                    MESSAGE(Hardtack__Entity__WhereRequest,
-                           hardtack__entity__where_request,
-                           .name = names[diary]));
+                           hardtack__entity__where_request, .name = name));
     }
     hardtack__hub__record__free_unpacked(record, NULL);
     return has;
@@ -475,7 +494,7 @@ static bool is_busy(void)
         world_metric("calls_kept") + world_metric("calls_waiting") > 0 ||
         world_metric("shards") != world.type.shards;
 
-    for (unsigned i = 0; i < DIARIES; i++) {
+    for (unsigned i = 0; i < DIARIES + relayed; i++) {
         busy = has_posts(i) || busy;
     }
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
@@ -695,6 +714,7 @@ static bool run_seed(uint64_t seed, bool trace)
     settle();
     check_all();
     total.repeated += world_metric("repeated_total");
+    total.deleted += world_metric("deleted_total");
     total.pieces += world.pieces;
     total.process_crashes += world.process_crashes;
     total.upgrades += world.upgrades;
@@ -741,6 +761,7 @@ TEST(test_seeds_on_a_table)
 
 static void sum_up(void)
 {
+    printf("%" PRIu64 " records deleted, ", total.deleted);
     printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
            " given up, %" PRIu64 " sent again, %" PRIu64 " cancelled, %" PRIu64
            " told, %" PRIu64 " pieces compared, %" PRIu64

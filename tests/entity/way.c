@@ -51,6 +51,8 @@ static void *memory, *old_copy;
 static void *backup;
 static enum { BEFORE_BACKUP, BACKED_UP, RESTORED } age;
 static struct hte_queue trips;
+static struct hte_letter *copies[256];
+static size_t copies_count;
 
 struct sim_node *way_node_of(const ht_actor *self)
 {
@@ -219,8 +221,33 @@ static bool find_changes(struct trip *trip, const ChangesRequest *request)
            sim_now(world.sim) >= trip->record.due_ms;
 }
 
+static void keep_copy(const TxnRequest *txn)
+{
+    if (txn->n_conditions > 1 &&
+        hts_kv_is_record_key(txn->conditions[1]->key)) {
+        assert(copies_count < sizeof(copies) / sizeof(copies[0]));
+        copies[copies_count++] = hte_letter_pack(HTE_STATE, &txn->base);
+    }
+}
+
+void way_repeat(void)
+{
+    assert(copies_count > 0);
+    for (size_t i = 0; i < copies_count; i++) {
+        TxnRequest *txn = hardtack__kv__txn_request__unpack(
+            NULL, copies[i]->data.len, copies[i]->data.data);
+
+        apply(HARDTACK__KVLOG__COMMAND__OP_TXN, txn);
+        hardtack__kv__txn_request__free_unpacked(txn, NULL);
+    }
+}
+
 static bool do_request(struct trip *trip, void *input)
 {
+    if (world.keeps_copies &&
+        trip->method->command == HARDTACK__KVLOG__COMMAND__OP_TXN) {
+        keep_copy(input);
+    }
     if (trip->method->command != 0) {
         apply(trip->method->command, input);
     } else if (trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES) {
@@ -719,6 +746,19 @@ static Stored *record_in_store(const char *name)
     return stored;
 }
 
+uint64_t way_number(const char *name)
+{
+    char key[HTE_KEY_MAX];
+    GetReply *reply;
+    uint64_t number;
+
+    (void)snprintf(key, sizeof(key), "hardtack/entity-state/%s", name);
+    reply = get_key(key);
+    number = reply->kv != NULL ? reply->kv->version : 0;
+    hardtack__kv__get_reply__free_unpacked(reply, NULL);
+    return number;
+}
+
 uint64_t way_bytes(void)
 {
     return hts_kv_bytes(newest());
@@ -786,6 +826,9 @@ void way_free(void)
 {
     while (trips.count > 0) {
         trip_free(trips.first);
+    }
+    while (copies_count > 0) {
+        ht_letter_free(copies[--copies_count]);
     }
     hts_kv_free(kv);
     hte_memory_free(memory);

@@ -33,6 +33,7 @@ struct world {
     ht_entity_config config;
     ht_entity_type type;
     uint32_t pieces_from; /* of the manager; 0: as usual */
+    uint32_t renew_ms;    /* of the manager; 0: as usual */
     uint32_t mailbox_max; /* of the manager and the store; 0: as usual */
     struct {
         struct hte_manager *manager;
@@ -65,6 +66,7 @@ struct world {
     uint64_t leap_ms;    /* of the store's clock, which no node has noticed */
     uint64_t commands;   /* of the store, without those about leases */
     uint64_t pieces;     /* that way_storage has compared with their entity */
+    bool keeps_copies;   /* of the transactions on records; see way_repeat() */
     bool cannot_wake;    /* diaries fail in init */
     const Deed *in_init; /* what they change in init; may be NULL */
     bool cured;          /* they obey no `crash` or `refuse` */
@@ -151,7 +153,10 @@ void way_restore(void);
 uint64_t way_get(const char *key,
                  const ProtobufCMessageDescriptor *type,
                  void *ret_value);
-uint64_t way_bytes(void); /* of all keys and values */
+/* Gives the store a late copy of each transaction that was kept. */
+void way_repeat(void);
+uint64_t way_number(const char *name); /* of a record in the store; 0: none */
+uint64_t way_bytes(void);              /* of all keys and values */
 /* Whether the store knows that the shard has no longer that token. */
 bool way_is_outdated(uint32_t shard, uint64_t token);
 /* What is stored of an entity; the caller frees it. */

@@ -156,6 +156,48 @@ def beside_release_0_3_0(scene):
     contains(old.run("entities", "export", "tally", code=1).err, "0.4.0")
 
 
+# ---- purging
+
+
+def purged(node, *words):
+    return node.run("entities", "purge", "tally", "--json", *words).json()["deleted"]
+
+
+@scenario
+def purge_in_a_full_store(scene):
+    node = scene.node("a", "--load", scene.plugin("entity"), config=configuration(scene, "a", store_section(scene) + "bytes = 1MiB\n"))
+    imported(node, "tally", as_lines({str(n): {"n": 1} for n in range(40)}))
+    imported(node, "tally", as_lines({str(n): {} for n in range(2, 40)}), "--replace")
+    node.run("entities", "delete", "tally/1")
+    for size in 100000, 4000, 0:
+        ballast = {f"{size}-{n}": {"n": 1, "filling": "A" * size} for n in range(60)}
+        imported(node, "tally", as_lines(ballast), error="hardtack entities purge")
+    before = exported(node, "tally")
+    equal((purged(node), purged(node, "--empty"), purged(node, "--empty")), (1, 38, 0))
+    equal(exported(node, "tally"), before)
+    node.run("entities", "pause", "tally")
+    contains(node.run("entities", "export", "tally", "--raw").out, f'"count":{len(before)}')
+
+
+@scenario
+def purge_beside_release_0_6_0(scene):
+    """The old host deletes nothing, and serves both the marked entities and the deleted ones."""
+    program, plugin = released_host(scene, "1b3a5406")
+    new = scene.node("new", "--load", scene.plugin("entity"), config=configuration(scene, "new", store_section(scene)))
+    imported(new, "tally", as_lines({str(n): {"n": 5} for n in range(24)}))
+    for n in range(24):
+        new.run("entities", "delete", f"tally/{n}")
+        if n == 7:
+            equal(purged(new), 8)
+    old = scene.node("old", "--connect", new.address(), "--load", plugin, program=program)
+    await_even_shards([new, old], types=1)
+    new.run("entities", "purge", "tally", code=1)
+    run_load(new, "tally/", 24, "Add", callers=8, calls=24)
+    old.stop()
+    equal(purged(new, "--empty"), 0)
+    equal([state["n"] for state in exported(new, "tally").values()], [1] * 24)
+
+
 # ---- changing a type
 
 RELEASE = """import asyncio, hardtack
@@ -277,6 +319,7 @@ def money_lost_in_moves(scene, pooled):
     bank.node.run("call", "account/saver0", "Drop")
     bank.node.run("entities", "delete", "account/saver1")
     bank.move("", 2)
+    bank.node.run("kv", "get", "hardtack/entity/account/moved")
     bank.settle()
     return 100 * (598 + RING) - bank.total("cents")
 

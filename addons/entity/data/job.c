@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job.c - imports or rewrites one entity on the node that owns it.
+/* job.c - imports, rewrites or purges one entity on the node that owns it.
  *
  * While an entity has a job, it begins no request and sends no post.  The job
  * waits until all that was begun is stored, and then hands its change to
@@ -73,6 +73,7 @@ static const char *take_record(struct hte_job *job,
         why = text;
     } else {
         hte_job_set_record(job, stored, hte_wall(type->manager));
+        job->clears = data.len == 0;
     }
     hardtack__hub__record__free_unpacked(stored, NULL);
     return why;
@@ -98,8 +99,21 @@ static void write_whole(struct hte_entity *e)
 {
     struct hte_job *job = e->job;
 
+    if (job->clears) {
+        Stored cleared = HARDTACK__HUB__RECORD__INIT;
+
+        hte_stored_set_forgotten(&cleared);
+        hte_job_set_record(job, &cleared, 0);
+    }
+    if (job->data.failed) {
+        finish(e, OUTCOME(AGAIN), ht_strerror(HT_ENOMEM));
+        return;
+    }
     job->version = ++e->version;
-    hte_record_replace(e, &job->data, job->due_ms);
+    hte_record_replace(e, &job->data,
+                       job->is_forgotten && hte_can_remove(e->type)
+                           ? HTE_DUE_FORGOTTEN
+                           : job->due_ms);
 }
 
 static void step_record(struct hte_entity *e)
@@ -129,11 +143,7 @@ static void replace_damaged(struct hte_entity *e)
 
     stored.state = (ProtobufCBinaryData){job->data.len, job->data.data};
     hte_job_set_record(job, &stored, 0);
-    if (job->data.failed) {
-        finish(e, OUTCOME(AGAIN), ht_strerror(HT_ENOMEM));
-    } else {
-        write_whole(e);
-    }
+    write_whole(e);
 }
 
 static void step_state(struct hte_entity *e)
@@ -217,6 +227,30 @@ static void step_rewrite(struct hte_entity *e)
     }
 }
 
+/* ---- a purge ------------------------------------------------------------- */
+
+/* The record is deleted while it is loaded (host/sweep.c). */
+static void step_purge(struct hte_entity *e)
+{
+    bool may_go = e->number != 0 && e->state.len + e->posts_count == 0 &&
+                  (e->forgotten || e->job->what == WRITING(PURGE_EMPTY));
+
+    if (!e->job->compared && may_go) {
+        (ht_ref_is_none(e->actor) ? reload : hte_entity_stop)(e);
+    } else if (e->job->compared && e->removal == HTE_REMOVED) {
+        finish(e, OUTCOME(WRITTEN), NULL);
+    } else if (may_go && e->removal == HTE_NEEDS_TOKEN) {
+        e->shard->unwanted = e->shard->held;
+        e->manager->marked_shards = true;
+        hte_shards_mark(e->type);
+        finish(e, OUTCOME(AGAIN), "its shard needs a new token");
+    } else if (may_go && e->removal == HTE_NO_ROOM) {
+        finish(e, OUTCOME(FAILED), "the store's disk is full");
+    } else {
+        finish(e, OUTCOME(EQUAL), NULL);
+    }
+}
+
 /* ---- all ----------------------------------------------------------------- */
 
 const char *hte_job_fill(struct hte_job *job,
@@ -229,6 +263,9 @@ const char *hte_job_fill(struct hte_job *job,
     }
     if (job->what == WRITING(STATE)) {
         return hte_state_stamp(type, data, &job->data);
+    }
+    if (job->what >= WRITING(PURGE) && !hte_can_remove(type)) {
+        return "only records in the store or in memory can be deleted";
     }
     return NULL;
 }
@@ -252,6 +289,8 @@ void hte_job_step(struct hte_entity *e)
         step_record(e);
     } else if (job->what == WRITING(STATE)) {
         step_state(e);
+    } else if (job->what >= WRITING(PURGE)) {
+        step_purge(e);
     } else {
         step_rewrite(e);
     }

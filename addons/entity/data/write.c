@@ -50,7 +50,7 @@ static const char *why_not_now(const struct hte_shard *shard,
     if (request->pause != type->pause.since) {
         return "the type was paused or resumed meanwhile";
     }
-    if (shard->state != HTE_OPEN || hte_pause_closes(shard)) {
+    if (shard->state != HTE_OPEN || hte_needs_token(shard)) {
         return "its shard is not open";
     }
     if (request->what != WRITING(RECORD) &&
@@ -100,7 +100,8 @@ static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
     ht_reader reader = ht_reader_reply(answer);
     Hardtack__Entity__WriteReply *reply = (void *)ht_read_message(
         &reader, &hardtack__entity__write_reply__descriptor);
-    bool is_final = answer->err == HT_EDENIED || answer->err == HT_ETOOBIG;
+    bool is_final = answer->err == HT_EDENIED || answer->err == HT_ETOOBIG ||
+                    answer->err == HT_EARGS;
 
     (void)self;
     for (size_t i = 0; i < part->count; i++) {
@@ -244,12 +245,16 @@ void hte_data_write(struct hte_manager *manager,
         return;
     }
     if (request->n_entries > HTE_PAGE_MAX ||
-        (unsigned)request->what > WRITING(REWRITTEN)) {
+        (unsigned)request->what > WRITING(PURGE_EMPTY)) {
         hte_data_refuse(manager, call, HT_EARGS,
                         "a write has at most %d entries, and a known `what`",
                         HTE_PAGE_MAX);
     } else if (!hte_data_is_served(type, why)) {
         hte_data_refuse(manager, call, HT_EFAILED, "%s", why);
+    } else if (request->what >= WRITING(PURGE) && request->pause != 0) {
+        hte_data_refuse(manager, call, HT_EFAILED,
+                        "%s is paused, so its records must not change",
+                        type->name);
     } else if (request->what >= WRITING(REWRITE) && request->pause != 0) {
         hte_data_refuse(manager, call, HT_EFAILED,
                         "%s is paused, and a rewrite may wake its entities",

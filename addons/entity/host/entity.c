@@ -170,6 +170,7 @@ static void take_change(struct hte_entity *e, struct hte_letter *letter)
     e->changes++;
     if (letter->kind == HTE_STATE) {
         taken = hte_record_set_state(e, letter->data);
+        e->forgotten = letter->number == 1 && e->state.len == 0;
     } else if (letter->kind == HTE_UNPOST) {
         hte_post_withdraw(e, letter->number);
     } else if (letter->kind == HTE_RETIRE) {

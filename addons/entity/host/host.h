@@ -78,6 +78,17 @@ uint64_t hte_record_due(const struct hte_entity *e);
 const char *hte_record_fault(const struct hte_entity *e,
                              char text[HTE_KEY_MAX]);
 
+/* ---- sweep.c ------------------------------------------------------------- */
+
+static inline bool hte_can_remove(const struct hte_type *type)
+{
+    return !type->abilities.own;
+}
+/* Takes the record that an entity has read in `count` parts, and returns
+ * whether it must be deleted before the entity is loaded. */
+bool hte_sweep_takes(struct hte_entity *e, const Stored *stored, size_t count);
+void hte_sweep_tick(struct hte_manager *manager);
+
 /* ---- accept.c ------------------------------------------------------------ */
 
 /* Accepts a message from a front.  If the result is TAKEN, the answer will go

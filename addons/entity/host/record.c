@@ -32,6 +32,9 @@
 #define IO_BYTES_MAX  ((size_t)16 << 20)
 #define FIELD_POSTS   2 /* of a Record */
 #define FIELD_ANSWERS 3
+/* Expired answers are worth a write if they exceed the state by this much. */
+#define SWEPT_BYTES 1024
+#define KEY_BYTES   48 /* of an answer with a key, beside its data */
 
 /* ---- as bytes ------------------------------------------------------------ */
 
@@ -49,6 +52,7 @@ bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state)
     }
     e->state.data = data;
     e->state.len = state.len;
+    e->forgotten = false;
     hte_piece_note_state(e);
     return true;
 }
@@ -80,6 +84,39 @@ static uint64_t last_answer_ms(const struct hte_entity *e)
                         : 0;
 }
 
+static bool has_large_answers(const struct hte_entity *e)
+{
+    size_t bytes =
+        KEY_BYTES * e->keys_count + e->keyed_bytes + e->durable_bytes;
+
+    for (struct hte_queue_node *s = e->held.first; s != NULL; s = s->next) {
+        const struct hte_request *request = HTE_REQUEST_OF(s, in_stage);
+
+        if (request->durable && !request->answer.of_post) {
+            bytes += request->answer.data.len +
+                     (request->answer.key.len > 0 ? KEY_BYTES : 0);
+        }
+    }
+    return bytes > e->state.len + SWEPT_BYTES;
+}
+
+/* Returns when the record is written without its expired answers, or
+ * UINT64_MAX.  The time is rounded up, and stays if the answers shrink, so that
+ * a busy entity does not move in the index at each change.  Each shard rounds
+ * to other times.  Answers do not age by ht_entity_advance(). */
+static uint64_t answers_due(const struct hte_entity *e)
+{
+    uint64_t phase_ms = UINT64_C(104729) * e->shard->number;
+    bool is_large = has_large_answers(e);
+    uint64_t at_ms = is_large || e->due_ms != 0 ? last_answer_ms(e) : 0;
+
+    if (at_ms == 0 || e->manager->clock.lead_ms != 0) {
+        return UINT64_MAX;
+    }
+    at_ms += HTE_ANSWER_MS - (at_ms + phase_ms) % HTE_ANSWER_MS;
+    return is_large || at_ms == e->due_ms ? at_ms : UINT64_MAX;
+}
+
 uint64_t hte_record_due(const struct hte_entity *e)
 {
     const struct hte_post *post = hte_post_earliest(e);
@@ -88,11 +125,17 @@ uint64_t hte_record_due(const struct hte_entity *e)
     if (e->posts_stuck > 0) {
         due_ms = hte_min(due_ms, hte_stuck_due(e));
     }
+    if (due_ms != UINT64_MAX || e->state.len > 0) {
+        due_ms = hte_min(due_ms, answers_due(e));
+    }
     if (due_ms != UINT64_MAX) {
         return due_ms > 0 ? due_ms : 1;
     }
     /* A forgotten entity is written once more, without its answers. */
-    return e->state.len == 0 ? last_answer_ms(e) : 0;
+    due_ms = e->state.len == 0 ? last_answer_ms(e) : 0;
+    return due_ms == 0 && e->forgotten && hte_can_remove(e->type)
+               ? HTE_DUE_FORGOTTEN
+               : due_ms;
 }
 
 /* A whole record while it is packed. */
@@ -188,6 +231,9 @@ static void pack(struct hte_entity *e)
     head.epoch = e->type->epoch;
     head.format = HTE_FORMAT;
     hte_dedupe_stamp(e, &head);
+    if (e->forgotten) {
+        hte_stored_set_forgotten(&head);
+    }
     hti_bytes_fini(&e->writing);
     e->appending = hte_piece_pack(e, head, &e->writing);
     if (!e->appending) {
@@ -220,9 +266,11 @@ static bool take_stored(struct hte_entity *e, Stored *stored)
         good = hte_post_add(e, stored->posts[i]);
         stored->posts[i] = NULL;
     }
-    return good && hte_dedupe_restore(e, stored) &&
+    good = good && hte_dedupe_restore(e, stored) &&
            hte_unknown_keep(e, stored) &&
            hte_record_set_state(e, stored->state);
+    e->forgotten = hte_stored_is_forgotten(stored);
+    return good;
 }
 
 const char *hte_record_fault(const struct hte_entity *e, char text[HTE_KEY_MAX])
@@ -265,6 +313,12 @@ static void load(struct hte_entity *e,
     }
     if (err == HT_ENOMEM) {
         try_later(e, "read", err);
+        return;
+    }
+    if (stored != NULL && hte_sweep_takes(e, stored, count)) {
+        e->number = records->number;
+        e->due_ms = records->due_ms;
+        hardtack__hub__record__free_unpacked(stored, NULL);
         return;
     }
     e->loaded = e->posts_marked = e->replan = true;
@@ -317,6 +371,9 @@ static void count_written(struct hte_entity *e)
     e->number += !e->appending;
     e->pieces = e->appending ? e->pieces + 1 : 0;
     e->due_ms = e->writing_due_ms;
+    if (e->due_ms == HTE_DUE_FORGOTTEN) {
+        e->shard->unswept = e->shard->held;
+    }
     e->stored_version = e->writing_version;
     e->uncertain = e->comparing = e->last_try = false;
     e->refusals = 0;
@@ -429,6 +486,10 @@ static void take_refusal(struct hte_entity *e, bool full)
         hte_piece_drop(e);
         return;
     }
+    if (full && hte_can_remove(e->type)) {
+        why = "the storage is full, so the change was not stored; hardtack "
+              "entities purge may make room";
+    }
     hte_storage_refused(e->type, e->id, why);
     hte_requests_refuse(e, full, why);
     if (e->job != NULL) {
@@ -493,6 +554,26 @@ static void write_record(struct hte_entity *e)
         on_written, e);
 }
 
+/* A deletion with an unknown outcome is repeated, or it could take the record
+ * away from under the entity's next write. */
+static void
+on_removed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_entity *e = arg;
+
+    (void)records;
+    (void)count;
+    if (!io_ended(e)) {
+        return;
+    }
+    if (err == HT_OK || err == HT_EEXIST || err == HT_ENOSPC) {
+        e->removal = err == HT_ENOSPC ? HTE_NO_ROOM : HTE_TRIED;
+        e->number = e->due_ms = 0;
+    } else {
+        try_later(e, "remove", err);
+    }
+}
+
 static void begin_io(struct hte_entity *e)
 {
     /* One of the requests that wait for it has it in its trace. */
@@ -507,6 +588,12 @@ static void begin_io(struct hte_entity *e)
     e->doubted = false;
     if (e->loaded && !e->comparing && !e->verifying) {
         write_record(e);
+    } else if (e->removal == HTE_REMOVING) {
+        hte_storage_request(e->shard, HTE_DO_REMOVE,
+                            &(ht_entity_record){.id = e->id,
+                                                .number = e->number,
+                                                .was_due_ms = e->due_ms},
+                            on_removed, e);
     } else {
         e->type->io->bytes += e->writing.len;
         hte_storage_request(e->shard, HTE_DO_READ,

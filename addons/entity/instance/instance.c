@@ -75,6 +75,7 @@ struct instance {
     bool compares;
     uint32_t posts_count, open_calls, kept_count;
     bool interleave, woken, changed, waiting;
+    bool forgotten;      /* the latest change is that of ht_entity_forget() */
     bool failed_in_init; /* by ht_actor_fail(), so terminate still runs */
     bool from_manager;   /* the next message is */
     bool in_post;        /* the most recent message is a post */
@@ -209,6 +210,7 @@ static void collect_state(ht_actor *self, struct instance *instance)
     struct hte_letter *letter = pack_state(instance);
 
     if (letter != NULL) {
+        letter->number = instance->forgotten;
         hte_warn_if_unreadable(self, instance->name, instance->descriptor,
                                hte_bytes(letter->data));
     }
@@ -815,6 +817,7 @@ void *ht_entity_change(ht_actor *self)
     if (instance == NULL || instance->state == NULL) {
         return NULL;
     }
+    instance->forgotten = false;
     instance->changed = true;
     return instance->state;
 }
@@ -890,6 +893,7 @@ void ht_entity_forget(ht_actor *self)
         !set_state(instance, (ProtobufCBinaryData){0})) {
         starve(instance);
     }
+    instance->forgotten = true;
     for (struct posted *p = RB_MIN(posted_ids, &instance->posts), *next;
          p != NULL; p = next) {
         next = RB_NEXT(posted_ids, &instance->posts, p);

@@ -35,7 +35,8 @@ typedef Hardtack__Hub__Post Post;
  * the actor, and the rest to the manager.  The comments name the fields of
  * struct hte_letter that each kind uses. */
 enum hte_letter_kind {
-    /* data is the packed state.  The actor wakes when it receives this. */
+    /* data is the packed state.  The actor wakes when it receives this.  In a
+     * letter to the manager, number is 1 after ht_entity_forget(). */
     HTE_STATE,
     /* data is a packed Post, whose due time is by the monotonic clock.  A
      * letter to the manager has that time in the Post's due_ms.  A letter to

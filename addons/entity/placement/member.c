@@ -180,7 +180,8 @@ bool hte_member_is_leaving(const struct hte_type *type)
 }
 
 /* A node may join only if the type's key `storage` has not changed since the
- * node compared that key with its storage. */
+ * node compared that key with its storage.  A type that gets its storage during
+ * a pause is being moved. */
 static void put_storage(const struct hte_type *type, ht_kv_txn *txn)
 {
     const char *identity = type->health.identity;
@@ -189,6 +190,10 @@ static void put_storage(const struct hte_type *type, ht_kv_txn *txn)
     ht_kv_txn_if(txn, hte_storage_key(key, type->name), type->storage_revision);
     if (hte_health_must_name(type)) {
         ht_kv_txn_put(txn, key, identity, strlen(identity), NULL);
+        if (type->pause.since != 0) {
+            (void)snprintf(key, sizeof(key), HTE_PREFIX "%s/moved", type->name);
+            ht_kv_txn_put(txn, key, "", 0, NULL);
+        }
     }
 }
 

@@ -10,7 +10,7 @@
  *   OPENING  The key names this node, with a new token.  The node presents
  *            the token to the storage backend that has the entities' state.
  *   OPEN     The backend has accepted the token.  The node serves the shard.
- *   CLOSING  Another node should have the shard, or its type was paused.  The
+ *   CLOSING  Another node should have the shard, or it needs a new token.  The
  *            state becomes AWAY when all its entities have left memory, or
  *            after 2 seconds.
  *
@@ -77,6 +77,9 @@ on_opened(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     if (wanted && err == HT_OK) {
         shard->state = HTE_OPEN;
         shard->opened_ms = hte_now(manager);
+        if (shard->unswept != 0) { /* records may have waited for this token */
+            manager->sweep.next_ms = shard->opened_ms;
+        }
         shard->horizon_ms = shard->list_ms = 0;
         hte_due_schedule(shard);
     } else if (wanted) {
@@ -244,8 +247,8 @@ static bool should_close(const struct hte_shard *shard, uint64_t now_ms)
     if (shard->state == HTE_AWAY || shard->state == HTE_CLOSING) {
         return false;
     }
-    if (hte_pause_closes(shard) || is_for_us(shard)) {
-        return hte_pause_closes(shard);
+    if (hte_needs_token(shard) || is_for_us(shard)) {
+        return hte_needs_token(shard);
     }
     if (type->code != HTE_CODE_READY &&
         (shard->wish != NULL || type->code == HTE_CODE_WITHDRAWN)) {
@@ -335,7 +338,7 @@ static bool is_calm(const struct hte_shard *shard)
         return !is_ours(shard) && (shard->token != 0 || !is_for_us(shard));
     }
     return shard->state == HTE_OPEN && is_for_us(shard) &&
-           shard->unchecked.count == 0 && !hte_pause_closes(shard);
+           shard->unchecked.count == 0 && !hte_needs_token(shard);
 }
 
 static void step_all(struct hte_type *type)

@@ -16,6 +16,7 @@
  *              is deleted when that node's lease ends.  The revision of the
  *              key is the owner's fencing token.
  *   pause      A Pause, which exists while an operator has paused the type.
+ *   moved      An empty key, which says that the type has had another storage.
  *   pin/N      The node that an operator has chosen for the shard.
  *   version/N  The highest version of the type's code that an owner of the
  *              shard has had, as text.
@@ -255,6 +256,8 @@ take_key(struct hte_type *type, const char *key, const ht_kv_event *event)
         take_layout(type, event);
     } else if (strcmp(key, "storage") == 0) {
         take_storage(type, event);
+    } else if (strcmp(key, "moved") == 0) {
+        type->has_moved = put;
     } else if (strcmp(key, "pause") == 0) {
         take_pause(type, event);
     } else if (strncmp(key, "node/", 5) == 0) {

@@ -41,6 +41,12 @@ static inline bool hte_pause_closes(const struct hte_shard *shard)
     return shard->held < shard->type->pause.since;
 }
 
+/* Returns whether a pause or a purge makes the shard take a new token. */
+static inline bool hte_needs_token(const struct hte_shard *shard)
+{
+    return hte_pause_closes(shard) || shard->unwanted == shard->held;
+}
+
 /* Returns whether all hosts of the type have the service Data.  Otherwise it
  * writes a sentence that names an older host to why. */
 bool hte_data_is_served(const struct hte_type *type, char why[HTE_KEY_MAX]);

@@ -62,6 +62,8 @@ static const ht_metric of_type[] = {
     {"hardtack_entity_write_duration_seconds",
      "From the start of a write until the storage has confirmed it.",
      HT_HISTOGRAM_SECONDS, TYPE(write_us), NULL},
+    {"hardtack_entity_deleted_total", "Empty records that were deleted.",
+     HT_COUNTER, TYPE(deleted), NULL},
     {"hardtack_entity_storage_failed_total",
      "Requests to the storage that failed.", HT_COUNTER, TYPE(storage_failed),
      NULL},

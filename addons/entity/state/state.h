@@ -78,6 +78,9 @@ typedef Hardtack__Hub__Owner Owner;
 /* A record is extended by pieces if it has at least this many posts and
  * answers.  A smaller record is about as cheap to write whole. */
 #define HTE_PIECES_FROM 16
+/* A shard keeps its token for at least this long before it takes a new one to
+ * delete the records of forgotten entities. */
+#define HTE_RENEW_MS 3600000
 
 static inline uint64_t hte_min(uint64_t a, uint64_t b)
 {
@@ -205,6 +208,10 @@ struct hte_shard {
     struct hte_queue_node for_due;
     /* The entities that have stuck posts, by id (work/stuck.c). */
     struct hte_stuck *stuck;
+    /* These are tokens (host/sweep.c): the last one under which the forgotten
+     * records were swept, under which such a record had to stay, and that a
+     * purge has asked to replace. */
+    uint64_t swept, unswept, unwanted;
 };
 
 struct hte_counters {
@@ -213,7 +220,7 @@ struct hte_counters {
         posts_due, posts_late_us, posts_failed, posts_set_aside, posts_given_up,
         posts_stuck, stuck_failures, refused_waiting, refused_awake,
         refused_answers, refused_storage, refused_overload, storage_lost,
-        storage_wrong, moves[HTE_REASONS_COUNT];
+        storage_wrong, deleted, moves[HTE_REASONS_COUNT];
     ht_histogram write_us;
 };
 
@@ -273,6 +280,7 @@ struct hte_type {
      * not 0. */
     char storage[HT_ENTITY_IDENTITY_MAX + 1];
     uint64_t storage_revision;
+    bool has_moved; /* another storage may have old copies of its records */
     struct hte_pause pause;
     struct hte_watch watch;
     struct hte_members members;
@@ -344,6 +352,18 @@ struct hte_clock {
     /* While that function waits: its call, and the time to reach. */
     ht_call advancing;
     uint64_t goal_ms;
+};
+
+/* How far the round of host/sweep.c has come. */
+struct hte_sweep {
+    uint32_t renew_ms;     /* HTE_RENEW_MS; tests lower it */
+    uint64_t next_ms;      /* when the next round begins */
+    struct hte_type *type; /* NULL between rounds */
+    uint32_t shard;
+    /* The next page begins after this id, if the shard still has this token. */
+    char after[HTE_NAME_MAX + 1];
+    uint64_t token;
+    bool listing;
 };
 
 struct hte_manager {
@@ -434,6 +454,7 @@ struct hte_manager {
      * the backlog began, how many entities the present batch may still take,
      * and when the next batch begins. */
     uint64_t behind_ms, batch_left, batch_ms;
+    struct hte_sweep sweep;
 
     /* The subprocesses (subprocess/parent/). */
     const struct hte_process_ops *process_ops;
@@ -687,6 +708,16 @@ struct hte_post {
     struct hte_pending_call *pending;
 };
 
+/* How far the deletion of an entity's record has come (host/sweep.c). */
+enum hte_removal {
+    HTE_UNTRIED,
+    HTE_REMOVING,
+    HTE_TRIED, /* the next read shows the result */
+    HTE_REMOVED,
+    HTE_NEEDS_TOKEN,
+    HTE_NO_ROOM /* the store's disk is full */
+};
+
 /* An entity that is in memory, with or without an actor. */
 struct hte_entity {
     UT_hash_handle hh;
@@ -701,6 +732,9 @@ struct hte_entity {
 
     /* The record.  version counts its changes in memory. */
     bool loaded, damaged, in_io;
+    bool forgotten;  /* its state was cleared on purpose, and not set since */
+    bool swept;      /* it was loaded to delete its record */
+    uint8_t removal; /* enum hte_removal */
     /* The bytes in `writing` are a piece, not a whole record. */
     bool appending;
     /* An earlier attempt at this write may still take effect. */

@@ -101,6 +101,8 @@ void hte_entity_step(struct hte_entity *e)
     hte_record_step(e);
     set_activity(e);
     if (e->activity.queue == &e->type->sleepy ||
+        (e->swept && e->activity.queue == &e->type->idle &&
+         ht_ref_is_none(e->actor)) ||
         (e->shard->state == HTE_CLOSING && hte_entity_is_settled(e))) {
         fall_asleep(e);
     }

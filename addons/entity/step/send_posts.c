@@ -162,7 +162,7 @@ void hte_posts_step(struct hte_entity *e)
         hte_posts_replan(e, wall_ms);
     }
     send_due(e, wall_ms);
-    /* A forgotten entity is due when its last answers are old. */
+    /* An entity may also be due because its last answers are old. */
     if (e->due_ms != 0 && e->due_ms <= wall_ms &&
         e->version == e->stored_version) {
         hte_dedupe_forget(e, NULL);

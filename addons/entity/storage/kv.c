@@ -475,17 +475,23 @@ static void add_predecessor(struct txn *t,
     }
 }
 
-static void txn_init(struct txn *t,
-                     const ht_entity_shard *shard,
-                     const ht_entity_record *record,
-                     bool is_piece,
-                     ProtobufCBinaryData value)
+/* Begins a transaction that needs the shard's token. */
+static void txn_begin(struct txn *t, const ht_entity_shard *shard)
 {
     hardtack__kv__txn_request__init(&t->request);
     t->request.conditions = t->condition_list;
     t->request.then = t->then_list;
     add_condition(t, hte_shard_key(t->keys[0], shard->type, shard->number),
                   HARDTACK__KV__CONDITION__TO_REVISION, shard->token);
+}
+
+static void txn_init(struct txn *t,
+                     const ht_entity_shard *shard,
+                     const ht_entity_record *record,
+                     bool is_piece,
+                     ProtobufCBinaryData value)
+{
+    txn_begin(t, shard);
     add_predecessor(t, shard->type, record->id, record->number - !is_piece,
                     record->pieces - is_piece);
     if (!is_piece && (record->pieces > 0 || record->appendable)) {
@@ -611,6 +617,44 @@ static void on_append(void *store,
     put_record(store, self, shard, piece, true, done, arg);
 }
 
+/* ---- remove -------------------------------------------------------------- */
+
+static void finish_remove(const struct request *request, const void *output)
+{
+    request->done(request->arg,
+                  ((const TxnReply *)output)->held ? HT_OK : HT_EEXIST, NULL,
+                  0);
+}
+
+/* A token is a revision, so a record with a lower revision was written under an
+ * earlier token.  A record of the entity's next life has a higher one, so a
+ * late copy of this request cannot delete it.  The transaction adds nothing, so
+ * a full store accepts it. */
+void hte_kv_remove(void *storage,
+                   ht_actor *self,
+                   const ht_entity_shard *shard,
+                   const ht_entity_record *record,
+                   ht_entity_done_fn done,
+                   void *arg)
+{
+    struct request request = {.method = "Txn",
+                              .output = &hardtack__kv__txn_reply__descriptor,
+                              .finish = finish_remove,
+                              .done = done,
+                              .arg = arg,
+                              .is_flat = true};
+    struct txn t;
+
+    txn_begin(&t, shard);
+    add_predecessor(&t, shard->type, record->id, record->number, 0);
+    add_condition(&t, t.keys[1], HARDTACK__KV__CONDITION__TO_REVISION,
+                  shard->token);
+    t.conditions[t.request.n_conditions - 1].is = HARDTACK__KV__RELATION__LESS;
+    add_del(&t, t.keys[1], HARDTACK__KV__DEL_REQUEST__WHAT_KEY);
+    add_index(&t, shard, record);
+    send_request(storage, self, &request, &t.request.base);
+}
+
 /* ---- due ----------------------------------------------------------------- */
 
 static void finish_due(const struct request *request, const void *output)
@@ -672,6 +716,31 @@ static void finish_list(const struct request *request, const void *output)
     free(found);
 }
 
+static void list_keys(void *store,
+                      ht_actor *self,
+                      char *prefix,
+                      const char *after,
+                      uint32_t limit,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    struct request request = {.method = "Range",
+                              .output = &hardtack__kv__range_reply__descriptor,
+                              .finish = finish_list,
+                              .done = done,
+                              .arg = arg};
+    RangeRequest input = HARDTACK__KV__RANGE_REQUEST__INIT;
+    char last[HTE_KEY_MAX];
+
+    (void)HTI_CONCAT(last, sizeof(last), prefix, after);
+    input.prefix = prefix;
+    input.after = last;
+    input.limit = limit;
+    input.keys_only = true;
+    request.prefix = strlen(prefix);
+    send_request(store, self, &request, &input.base);
+}
+
 static void on_list(void *store,
                     ht_actor *self,
                     const char *type,
@@ -680,20 +749,23 @@ static void on_list(void *store,
                     ht_entity_done_fn done,
                     void *arg)
 {
-    struct request request = {.method = "Range",
-                              .output = &hardtack__kv__range_reply__descriptor,
-                              .finish = finish_list,
-                              .done = done,
-                              .arg = arg};
-    RangeRequest input = HARDTACK__KV__RANGE_REQUEST__INIT;
-    char prefix[HTE_KEY_MAX], last[HTE_KEY_MAX];
+    char prefix[HTE_KEY_MAX];
 
-    input.prefix = state_key(prefix, type, "");
-    input.after = state_key(last, type, after);
-    input.limit = limit;
-    input.keys_only = true;
-    request.prefix = strlen(prefix);
-    send_request(store, self, &request, &input.base);
+    list_keys(store, self, state_key(prefix, type, ""), after, limit, done,
+              arg);
+}
+
+void hte_kv_forgotten(void *storage,
+                      ht_actor *self,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    char prefix[HTE_KEY_MAX];
+
+    list_keys(storage, self, due_key(prefix, shard, HTE_DUE_FORGOTTEN, ""),
+              record->id, (uint32_t)record->number, done, arg);
 }
 
 const ht_entity_storage hte_kv_storage = {.open = on_open,

@@ -258,6 +258,63 @@ static void on_append(void *storage,
     done(arg, store(storage, shard, piece, piece->pieces), NULL, 0);
 }
 
+/* This storage answers at once, so no write and no deletion can come late. */
+void hte_memory_remove(void *storage,
+                       ht_actor *self,
+                       const ht_entity_shard *shard,
+                       const ht_entity_record *record,
+                       ht_entity_done_fn done,
+                       void *arg)
+{
+    struct shelf *shelf = shelf_get(storage, shard);
+    struct row *row = NULL;
+
+    (void)self;
+    if (shelf != NULL && shelf->token == shard->token) {
+        HASH_FIND_STR(shelf->rows, record->id, row);
+    }
+    if (row == NULL || row->count != 1 || row->number != record->number) {
+        done(arg, HT_EEXIST, NULL, 0);
+        return;
+    }
+    set_due(shelf, row, 0);
+    row_clear(row);
+    HASH_DEL(shelf->rows, row);
+    free(row);
+    done(arg, HT_OK, NULL, 0);
+}
+
+void hte_memory_forgotten(void *storage,
+                          ht_actor *self,
+                          const ht_entity_shard *shard,
+                          const ht_entity_record *record,
+                          ht_entity_done_fn done,
+                          void *arg)
+{
+    struct shelf *shelf = shelf_get(storage, shard);
+    size_t len = strlen(record->id), count = 0;
+    ht_entity_record *found = calloc((size_t)record->number, sizeof(*found));
+    struct row *after = calloc(1, sizeof(*after) + len + 1), *row = NULL;
+    bool has_memory = shelf != NULL && found != NULL && after != NULL;
+
+    (void)self;
+    if (has_memory) {
+        after->due_ms = HTE_DUE_FORGOTTEN;
+        memcpy(after->id, record->id, len + 1);
+        row = RB_NFIND(due_rows, &shelf->due, after);
+    }
+    for (; row != NULL && row->due_ms == HTE_DUE_FORGOTTEN &&
+           count < record->number;
+         row = RB_NEXT(due_rows, &shelf->due, row)) {
+        if (compare(row, after) > 0) {
+            found[count++].id = row->id;
+        }
+    }
+    done(arg, has_memory ? HT_OK : HT_ENOMEM, found, count);
+    free(after);
+    free(found);
+}
+
 static void on_due(void *storage,
                    ht_actor *self,
                    const ht_entity_shard *shard,

@@ -6,6 +6,7 @@
 
 #include "addons/entity/state/find.h"
 #include "addons/entity/work/post.h"
+#include "addons/entity/work/record.h"
 #include "proto/arena.h"
 
 typedef Hardtack__Entity__Outcome Outcome;
@@ -52,6 +53,8 @@ void hte_job_set_record(struct hte_job *job, Stored *stored, uint64_t wall_ms)
     }
     job->due_ms = due_of(stored, wall_ms);
     job->is_whole = true;
+    job->is_forgotten =
+        hte_stored_is_empty(stored) && hte_stored_is_forgotten(stored);
     hti_bytes_fini(&job->data);
     job->data = packed;
 }
@@ -69,6 +72,9 @@ void hte_job_loaded(struct hte_job *job, const Stored *stored)
     job->compared = true;
     if (job->is_whole && stored != NULL) {
         copy = *stored;
+        if (job->clears && hte_stored_is_forgotten(stored)) {
+            copy.forgotten_ms = copy.writer_ms = 0;
+        }
         hte_job_set_record(&found, &copy, 0);
         job->equal =
             !found.data.failed &&

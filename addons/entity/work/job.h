@@ -20,6 +20,8 @@ struct hte_job {
     /* The state, or with is_whole the record and its due time. */
     struct hti_bytes data;
     bool is_whole;
+    bool clears;       /* it is `entities delete` */
+    bool is_forgotten; /* the record only waits for its deletion */
     uint64_t due_ms;
     bool compared, equal; /* with the record that the entity has read */
     bool woken;           /* the job has started the entity's actor */

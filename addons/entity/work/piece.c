@@ -218,6 +218,7 @@ static bool take_piece(Stored *whole, struct entries *all, ht_bytes data)
         whole->written_ms = piece->written_ms;
         whole->writer = piece->writer;
         whole->writer_ms = piece->writer_ms;
+        whole->forgotten_ms = piece->forgotten_ms;
     }
     if (good && !piece->same_state) {
         free(whole->state.data);

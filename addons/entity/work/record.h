@@ -12,6 +12,25 @@
 #include "addons/entity/instance/instance.h"
 #include "addons/entity/state/state.h"
 
+static inline bool hte_stored_is_empty(const Stored *stored)
+{
+    return stored->state.len + stored->n_posts + stored->n_answers +
+               stored->base.n_unknown_fields ==
+           0;
+}
+
+static inline bool hte_stored_is_forgotten(const Stored *stored)
+{
+    return stored->state.len == 0 && stored->forgotten_ms != 0 &&
+           stored->forgotten_ms == stored->writer_ms;
+}
+
+static inline void hte_stored_set_forgotten(Stored *stored)
+{
+    stored->writer_ms += stored->writer_ms == 0;
+    stored->forgotten_ms = stored->writer_ms;
+}
+
 #define HTE_RECORD_MAX   (((size_t)1 << 20) - 64)
 #define HTE_ANSWER_BYTES 60 /* at most, without its data */
 #define HTE_ANSWERS_MAX  (HTE_RECORD_MAX / HTE_ANSWER_BYTES)

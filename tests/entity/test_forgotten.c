@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_forgotten.c - the deletion of forgotten entities' records, and of the
+ * expired answers of sleeping entities. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/placement/placement.h"
+#include "tests/entity/fixture.h"
+
+#define FORGET   DEED(.forget = true)
+#define RENEW_MS 3000
+#define SWEPT_MS 6000
+
+static void prepare_one_shard(void)
+{
+    prepare(1);
+    world.type.shards = 1;
+    world.type.idle_ms = 500;
+    world.renew_ms = RENEW_MS;
+}
+
+static uint64_t token(void)
+{
+    return hte_shard_find(world.nodes[0].manager, A)->held;
+}
+
+/* Repeats the request as the command does, and returns whether it has changed
+ * the record. */
+static bool change(Hardtack__Entity__WriteRequest__What what,
+                   const char *name,
+                   const char *data)
+{
+    Hardtack__Entity__Entry *entry = MESSAGE(
+        Hardtack__Entity__Entry, hardtack__entity__entry,
+        .id = TEXT(hte_id_of(name)), .data = hte_binary(hti_bytes_of(data)));
+    Hardtack__Entity__Outcome__Is is = OUTCOME(AGAIN);
+
+    for (unsigned tries = 0; is == OUTCOME(AGAIN); tries++) {
+        CHECK(tries < 50);
+        world_run(50);
+        CHECK_OK(
+            CALL(0,
+                 MESSAGE(Hardtack__Entity__WriteRequest,
+                         hardtack__entity__write_request, .type = TEXT("diary"),
+                         .what = what, .replace = true, .n_entries = 1,
+                         .entries = &entry),
+                 HT_ENTITIES, .method = "Write"));
+        is = ((Hardtack__Entity__WriteReply *)last->output)->outcomes[0]->is;
+    }
+    CHECK(is == OUTCOME(WRITTEN) || is == OUTCOME(EQUAL));
+    return is == OUTCOME(WRITTEN);
+}
+
+/* It leaves the record 2, which has no answers. */
+static void make_and_delete(const char *name)
+{
+    CHECK_OK(CALL(0, DEED(.entry = 1), name));
+    CHECK(change(WRITING(RECORD), name, ""));
+}
+
+static void check_goes_after_its_answers(void)
+{
+    world_start();
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "k"));
+    CHECK_OK(CALL(0, FORGET, A));
+    world_run(HTE_ANSWER_MS - 10000);
+    CHECK(!change(WRITING(PURGE_EMPTY), A, ""));
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "k"));
+    CHECK(world.entries[1].begun == 1);
+    world_run(10000 + SWEPT_MS);
+    CHECK(world_metric("deleted_total") == 1 && way_number(A) == 0);
+    CHECK(world_metric("wakes_total") == 1);
+    CHECK_OK(CALL(0, DEED(.entry = 2), A));
+    CHECK(last->page.count == 1);
+}
+
+TEST(test_a_record_goes_after_its_answers)
+{
+    prepare_one_shard();
+    world.pieces_from = 1;
+    check_goes_after_its_answers();
+}
+
+TEST(test_a_record_of_a_subprocess_goes)
+{
+    prepare_one_shard();
+    world.isolated = true;
+    check_goes_after_its_answers();
+}
+
+TEST(test_a_record_in_memory_goes)
+{
+    prepare_one_shard();
+    world.config.alone = true;
+    check_goes_after_its_answers();
+}
+
+TEST(test_only_a_marked_record_goes_by_itself)
+{
+    prepare_one_shard();
+    world_start();
+    make_and_delete(A);
+    CHECK(change(WRITING(STATE), A, "\x0a\x01\x07"));
+    CHECK(change(WRITING(STATE), A, ""));
+    /* An older release has kept forgotten_ms, and changed writer_ms. */
+    CHECK(change(WRITING(RECORD), B, "\x60\x06\x68\x05"));
+    /* This one is marked, but has a field of a later release. */
+    CHECK(change(WRITING(RECORD), C, "\x60\x05\x68\x05\x78\x01"));
+    outage(5000);
+    world_run(SWEPT_MS);
+    CHECK(change(WRITING(REWRITE), A, ""));
+    CHECK(!change(WRITING(PURGE), A, "") && !change(WRITING(PURGE), B, ""));
+    CHECK(change(WRITING(PURGE_EMPTY), A, ""));
+    CHECK(change(WRITING(PURGE_EMPTY), B, ""));
+    CHECK(!change(WRITING(PURGE_EMPTY), C, ""));
+    CHECK(way_number(A) + way_number(B) == 0 && way_number(C) == 1);
+}
+
+TEST(test_a_purge_keeps_states_and_posts)
+{
+    start(2);
+    CHECK(change(WRITING(STATE), A, "\x0a\x01\x07"));
+    CHECK_OK(CALL(0,
+                  DEED(.forget = true, .post = POSTING(.deed = DEED(.entry = 2),
+                                                       .after_ms = 3000)),
+                  B));
+    CHECK(!change(WRITING(PURGE_EMPTY), A, ""));
+    CHECK(!change(WRITING(PURGE_EMPTY), B, ""));
+    world_run(4000);
+    CHECK(count_of(0, A) == 1 && count_of(0, B) == 1);
+}
+
+/* More records wait than one listing of the due entities has. */
+TEST(test_records_wait_for_an_awake_entity_and_delay_no_post)
+{
+    uint64_t before, commands;
+    char name[32];
+
+    prepare_one_shard();
+    world.type.idle_ms = HOUR_MS;
+    world_start();
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    before = token();
+    for (unsigned i = 0; i <= HT_ENTITY_DUE_MAX; i++) {
+        (void)snprintf(name, sizeof(name), "diary/%u", i);
+        make_and_delete(name);
+    }
+    commands = world.commands;
+    world_run(SWEPT_MS);
+    CHECK(token() == before && world.commands == commands);
+    CHECK_OK(CALL(
+        0, DEED(.post = POSTING(.deed = DEED(.entry = 2), .after_ms = 3000)),
+        B));
+    world.renew_ms = 0;
+    outage(5000);
+    world_run(5000);
+    CHECK(world.entries[2].begun == 1 && way_number(name) == 2);
+    world_run(65000);
+    CHECK(world_metric("deleted_total") == HT_ENTITY_DUE_MAX + 1);
+    CHECK(HASH_COUNT(world.nodes[0].manager->types->entities) == 1);
+}
+
+/* The second life ends with the same number and bytes as the first. */
+TEST(test_late_writes_and_deletions_miss_the_next_life)
+{
+    start(1);
+    world.keeps_copies = true;
+    for (unsigned life = 0; life < 2; life++) {
+        make_and_delete(A);
+        CHECK(!change(WRITING(RECORD), A, ""));
+        way_repeat();
+        CHECK(way_number(A) == 2);
+        CHECK(change(WRITING(PURGE), A, ""));
+        way_repeat();
+        CHECK(way_number(A) == 0);
+    }
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    CHECK(change(WRITING(STATE), A, "\x0a\x02\x07\x08"));
+    way_repeat();
+    CHECK(way_number(A) == 2 && count_of(0, A) == 2);
+}
+
+/* The sender's first owner stands still with the post.  It comes back after the
+ * receiver's record has gone, and at first has only its old shard map. */
+TEST(test_a_post_of_a_moved_sender_is_not_done_again)
+{
+    start(2);
+    CHECK_OK(move(A, ht_node_name(world_node(1))));
+    CHECK_OK(move(B, ht_node_name(world_node(0))));
+    world_run(4000);
+    CHECK(world_owner(A) == 1 && world_owner(B) == 0);
+    CHECK_OK(
+        CALL(0,
+             DEED(.post = POSTING(.to = TEXT(B), .after_ms = 200,
+                                  .deed = DEED(.entry = 2, .forget = true))),
+             A));
+    sim_freeze(world.sim, 1, 20000);
+    world.nodes[1].blind_ms = sim_now(world.sim) + 25000;
+    world_run(18000);
+    CHECK(world.entries[2].begun == 1 && change(WRITING(PURGE), B, ""));
+    world_run(20000);
+    CHECK(world.entries[2].begun == 1 && way_number(B) == 0);
+}
+
+TEST(test_another_storage_keeps_its_records)
+{
+    uint64_t before;
+
+    prepare_one_shard();
+    world.type.storage = &way_storage;
+    world_start();
+    make_and_delete(A);
+    before = token();
+    world_run(SWEPT_MS);
+    CHECK(token() == before && world_metric("deleted_total") == 0);
+}
+
+TEST(test_a_type_that_has_moved_waits_for_a_purge)
+{
+    prepare_one_shard();
+    world_start();
+    hte_shard_map_take(
+        world.nodes[0].manager,
+        &(ht_kv_event){.kind = HT_KV_PUT, .key = HTE_PREFIX "diary/moved"});
+    make_and_delete(A);
+    world_run(SWEPT_MS);
+    CHECK(way_number(A) == 2 && change(WRITING(PURGE), A, ""));
+}
+
+TEST(test_only_large_answers_are_worth_a_write)
+{
+    char key[16];
+
+    prepare_one_shard();
+    world_start();
+    CHECK_OK(CALL(0, DEED(.entry = 1), B, .key = "k"));
+    CHECK_OK(CALL(
+        0, DEED(.post = POSTING(.deed = READ, .after_ms = 24 * HOUR_MS)), C));
+    for (unsigned i = 0; i < 80; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        CHECK_OK(CALL(0, DEED(.entry = 1), i < 40 ? C : A, .key = key));
+    }
+    world_run(HTE_ANSWER_MS - 10000);
+    CHECK(stored_answers(A) == 40 && stored_answers(C) == 40);
+    world_run(HTE_ANSWER_MS + 20000);
+    CHECK(stored_answers(A) + stored_answers(C) == 0 && way_number(B) == 1);
+    CHECK(world_metric("wakes_total") == 3 && count_of(0, A) == 40);
+    CHECK(ask_about("Where", C)->n_posts == 1);
+}
+
+CHECK_MAIN(NULL, finish)
