@@ -232,6 +232,8 @@ static void keep_copy(const TxnRequest *txn)
 
 void way_repeat(void)
 {
+    uint64_t revision = kv->revision;
+
     assert(copies_count > 0);
     for (size_t i = 0; i < copies_count; i++) {
         TxnRequest *txn = hardtack__kv__txn_request__unpack(
@@ -239,6 +241,9 @@ void way_repeat(void)
 
         apply(HARDTACK__KVLOG__COMMAND__OP_TXN, txn);
         hardtack__kv__txn_request__free_unpacked(txn, NULL);
+    }
+    if (kv->revision != revision) {
+        sim_violation(world.sim, "a late copy has changed the store");
     }
 }
 
