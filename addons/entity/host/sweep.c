@@ -92,6 +92,10 @@ static bool load(struct hte_shard *shard, const char *id)
         shard->unswept = shard->held;
         return true;
     }
+    /* Making room would end an awake entity. */
+    if (HASH_COUNT(shard->type->entities) >= shard->type->spec.awake_max) {
+        return false;
+    }
     e = hte_entity_get(shard, id);
     if (e != NULL) {
         e->swept = true;
