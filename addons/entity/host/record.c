@@ -566,10 +566,15 @@ on_removed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     if (!io_ended(e)) {
         return;
     }
-    if (err == HT_OK || err == HT_EEXIST || err == HT_ENOSPC) {
+    if (err == HT_ENOSPC && e->uncertain) {
+        /* Only a new token keeps the earlier try from being done later. */
+        hte_shard_lose(e->shard);
+    } else if (err == HT_OK || err == HT_EEXIST || err == HT_ENOSPC) {
         e->removal = err == HT_ENOSPC ? HTE_NO_ROOM : HTE_TRIED;
         e->number = e->due_ms = 0;
+        e->uncertain = false;
     } else {
+        e->uncertain = true;
         try_later(e, "remove", err);
     }
 }
