@@ -65,5 +65,6 @@ bool hti_trim_note(struct hti_trim *trim, uint64_t bytes, uint64_t now_ms)
 bool hti_trim_is_worthwhile(const struct hti_trim *trim,
                             uint64_t resident_bytes)
 {
-    return trim->fallen >= resident_bytes / 4;
+    /* Without /proc the size is unknown, and the process may be a large one. */
+    return resident_bytes != 0 && trim->fallen >= resident_bytes / 4;
 }
