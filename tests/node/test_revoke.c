@@ -331,10 +331,12 @@ TEST(test_a_loaded_hub_changes_its_authority_and_loses_nothing)
         trust(&members[i], &new_ca, NULL);
         CHECK_OK(ht_node_reload(members[i].node));
     }
+    /* The hub reviews a connection before it reads, so an answer shows that the
+     * link has moved. */
     for (unsigned i = 1; i < NODES_MAX; i++) {
-        WAIT_FOR(members[i].renewals + members[i].breaks > 0 &&
-                 members[i].resumes == members[i].breaks);
         check_echo(members[i].node, "n0@localhost", "x", 1);
+        CHECK(members[i].downs == 0);
+        WAIT_FOR(members[i].resumes == members[i].breaks);
     }
     is_loading = false;
     pthread_join(thread, NULL);
