@@ -103,7 +103,7 @@ static void start_nodes(const struct scene *scene)
         return;
     }
     far = start_node(scene, "far", is_tcp, far_address);
-    set_patience(120);
+    shuffle_set_patience(120);
     if (scene->nodes != TWO_UNCONNECTED_NODES) {
         OK(ht_connect_wait(near, far_address, NULL));
     }
@@ -128,7 +128,7 @@ static bool is_at_rest(ht_node *node)
 
 static void await_rest(void)
 {
-    set_patience(3000);
+    shuffle_set_patience(3000);
     for (unsigned tries = 0; !is_at_rest(near) || !is_at_rest(far); tries++) {
         MUST(tries < 400);
         usleep(7000);
@@ -169,7 +169,7 @@ static void play(const struct scene *scene, uint64_t seed)
     shuffle_begin(seed, traces);
     start_nodes(scene);
     blocking_odds = one_in(4) ? 8 : 0;
-    set_patience(scene->patience_ms != 0 ? scene->patience_ms : 3);
+    shuffle_set_patience(scene->patience_ms != 0 ? scene->patience_ms : 3);
     if (!scene->frees_near && one_in(8)) {
         start_thread(read_actors_and_metrics, near);
     }
@@ -178,7 +178,7 @@ static void play(const struct scene *scene, uint64_t seed)
     if (!scene->stays_busy) {
         await_rest();
     }
-    set_patience(200);
+    shuffle_set_patience(200);
     if (far != near) {
         ht_node_free(far);
     }

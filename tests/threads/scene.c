@@ -38,16 +38,9 @@ ht_err scene_one_of(ht_err result,
 
 /* ---- progress ----------------------------------------------------------- */
 
-static atomic_uint patience_ms;
 static pthread_mutex_t finished_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t finished_changed = PTHREAD_COND_INITIALIZER;
 static unsigned finished;
-
-void set_patience(unsigned ms)
-{
-    patience_ms = ms;
-    shuffle_expect_progress_within(ms);
-}
 
 void work(void)
 {
@@ -56,8 +49,7 @@ void work(void)
     if (blocking_odds != 0 && one_in(blocking_odds)) {
         usleep(one_in(2) ? between(0, 400) : between(9000, 25000));
     }
-    shuffle_expect_progress_within(
-        atomic_load_explicit(&patience_ms, memory_order_relaxed));
+    shuffle_note_progress();
 }
 
 void finish(void)

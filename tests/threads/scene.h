@@ -93,7 +93,6 @@ extern unsigned blocking_odds;
 
 /* Notes that the scene has made progress. */
 void work(void);
-void set_patience(unsigned ms);
 /* A part of the scene calls finish(), and the scene awaits so many parts. */
 void finish(void);
 void await_finished(unsigned count);

@@ -37,7 +37,7 @@ static unsigned visits[PLACES];
 static uint64_t timers_ns[FDS_MAX];
 static int timers_count;
 static uint64_t next_due_ns = NEVER;
-static uint64_t patience_ns = NEVER / 2;
+static uint64_t patience_ns = NEVER / 2, waited_ns;
 
 unsigned shuffle_random(unsigned n)
 {
@@ -50,9 +50,15 @@ uint64_t shuffle_steps(void)
     return shuffle.steps;
 }
 
-void shuffle_expect_progress_within(unsigned ms)
+void shuffle_set_patience(unsigned ms)
 {
     patience_ns = ms * MS;
+    waited_ns = 0;
+}
+
+void shuffle_note_progress(void)
+{
+    waited_ns = 0;
 }
 
 /* ---- time --------------------------------------------------------------- */
@@ -130,10 +136,10 @@ static bool skip_time(void)
 {
     uint64_t idle_ns = do_all_wait() ? next_due_ns - shuffle.now_ns : 0;
 
-    if (idle_ns > patience_ns) {
+    if (idle_ns > patience_ns - waited_ns) {
         return false;
     }
-    patience_ns -= idle_ns;
+    waited_ns += idle_ns;
     shuffle.now_ns = next_due_ns;
     return true;
 }

@@ -18,9 +18,10 @@
 /* Takes over the calling thread, and each thread that starts from now on.  With
  * traces, each long delay and each stale load is printed with its address. */
 void shuffle_begin(uint64_t seed, bool traces);
-/* Aborts the program if all threads wait for longer than this in sum, before
- * the next call.  So a heartbeat or a timeout cannot hide a lost wake. */
-void shuffle_expect_progress_within(unsigned ms);
+/* From now on, the program is aborted if all threads wait for longer than this
+ * in sum without progress.  So no heartbeat or timeout can hide a lost wake. */
+void shuffle_set_patience(unsigned ms);
+void shuffle_note_progress(void);
 /* Returns a number below n that depends only on the seed. */
 unsigned shuffle_random(unsigned n);
 /* Returns the number of steps so far. */
