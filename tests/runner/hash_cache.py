@@ -16,7 +16,8 @@ from .build import build
 
 LIBRARY = pytest.StashKey[Path]()
 # These tests run the product exactly as its users do.  They look at its keys, memory, descriptors or libraries, or have a sanitizer.
-WITHOUT = re.compile(r"\.cc?::|^scripts/|^tests/system/(test_|soak|host_|container_|manual_)|test_install|"
+# The seeds of tests/threads must repeat outside of pytest.
+WITHOUT = re.compile(r"\.cc?::|^scripts/|^tests/threads/|^tests/system/(test_|soak|host_|container_|manual_)|test_install|"
                      r"::.*(cookie|secret|memory|descriptor|sanitizer|while_starting|demo)")
 
 
