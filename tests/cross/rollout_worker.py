@@ -39,8 +39,10 @@ async def send(client, number):
     """It has no `tries`, which would hide a failed call."""
     workers = client.group("workers", Worker, timeout=60)
     try:
-        await workers.note(number)
-        report("cast", number)
+        # If casts and calls always alternated, one of two members would get all the calls.
+        if number % 5 != 0:
+            await workers.note(number)
+            report("cast", number)
         report("answered", await workers.run())
     except hardtack.Error as error:
         report("failed", repr(error))

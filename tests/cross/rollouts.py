@@ -58,7 +58,7 @@ class Rollout:
             self.stop(name)
         equal(self.lines("failed"), [], "the failed calls and casts")
         equal(set(self.lines("cast")) - set(self.lines("handled")), set(), "the lost casts")
-        equal(len(self.lines("handled")), len(self.lines("answered")), "the number of handled casts")
+        equal(len(self.lines("handled")), len(self.lines("cast")), "the number of handled casts")
 
 
 @scenario
