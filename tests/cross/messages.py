@@ -55,19 +55,19 @@ LIMITS = [
     Limit(Cells("*reply-*|item-*|down *", "* to python*"), "docs/python.md",
           "An answer, an item of a stream and the result of `monitor()` go straight to the task that awaits them, and "
           "so may overtake messages that are waiting for that task's actor."),
-    Limit(Cells("*-spawn-* *", "*0.3.0*"), "docs/upgrading.md", "Such a node offers no [kinds](kinds.md)"),
+    Limit(Cells("*-spawn-* *", "*0.3.0*"), "CHANGELOG.md", "Such a node offers no [kinds](docs/kinds.md)"),
     Limit(Cells("* from operator", "in memory*"), "docs/inspect.md", "The commands need a real node."),
-    Limit(Cells("inspect-*", "* to 0.3.0"), "docs/upgrading.md",
+    Limit(Cells("inspect-*", "* to 0.3.0"), "CHANGELOG.md",
           "`ht_inspect_wait()` and `ht_inspect_async()` give `HT_EUNSUPPORTED`."),
-    Limit(Cells("waiting-*|inspect-*", "0.3.0 to *"), "docs/upgrading.md", "A program that runs in such a node cannot use the newer functions"),
-    Limit(Cells("*-name *|*-unlisted *|forwarded-*|item-*|stop *|kill *|drain *", "0.3.0 to *"), "docs/upgrading.md",
+    Limit(Cells("waiting-*|inspect-*", "0.3.0 to *"), "CHANGELOG.md", "A program that runs in such a node cannot use the newer functions"),
+    Limit(Cells("*-name *|*-unlisted *|forwarded-*|item-*|stop *|kill *|drain *", "0.3.0 to *"), "CHANGELOG.md",
           "A node of release 0.3.0 or earlier does not keep this order for what it sends to a name, nor for its "
           "forwards, stream items, stops, kills and drains."),
 ]
 
 # These limits concern single pairs, so their patterns are for the names of trials.
 PAIR_LIMITS = [
-    Limit(Cells("*reply-* then drain, *", "* to 0.3.0"), "docs/upgrading.md",
+    Limit(Cells("*reply-* then drain, *", "* to 0.3.0"), "CHANGELOG.md",
           "An actor on such a node that is drained may miss the replies that came before the drain."),
 ]
 
