@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for Prometheus on what /metrics of the gateway shows.  What to do at each
-# is in docs/operations.md, "Alerts".
+# Alerts for Prometheus on what /metrics of the gateway shows.  The description of
+# each says what to do.  docs/operations.md#alerts explains how to install them.
 groups:
   - name: hardtack
     rules:
@@ -10,14 +10,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
-          description: "The node has ended, is cut off, or refuses the token. No other alert of this node can fire."
+          description: "The node has ended, is cut off, or refuses the token, which may have expired. No other alert of this node can fire."
       - alert: HardtackNodesVanished
         expr: count(last_over_time(up{job="hardtack"}[1d])) unless count(up{job="hardtack"})
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "Prometheus finds no node any more"
-          description: "All nodes have left its discovery within the last day. No other alert can fire."
+          description: "All nodes have left its discovery within the last day, so no other alert can fire. Look for pending or evicted pods."
       - alert: HardtackNodeNotReady
         expr: hardtack_node_ready == 0
         for: 5m
@@ -31,7 +31,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no connection to {{ $labels.peer }}"
-          description: "`hardtack nodes` there says why."
+          description: "`hardtack nodes` there says why; see docs/troubleshooting.md#when-nodes-do-not-connect. If the peer is gone for good, remove its [peer] section and reload, or run `hardtack disconnect`."
+      # If your certificates last less than a month, shorten the time.
       - alert: HardtackCertificateExpires
         expr: hardtack_certificate_expiry_time_seconds - time() < 14 * 86400
         labels: {severity: warning}
@@ -44,7 +45,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the store on {{ $labels.instance }} knows no leader: nothing can be written"
-          description: "A majority of its members must run and reach each other: `hardtack raft status`."
+          description: "Run `hardtack raft status` on each member, and start those that do not run. A member that raises this alert alone is cut off from the others. If members cannot be started, see docs/store-operations.md#a-lost-majority."
       # Only the leader has this metric.  Without its labels, the alert outlasts an election.
       - alert: HardtackStoreMemberMissing
         expr: min without (instance, pod) (hardtack_store_member_up) == 0
@@ -52,68 +53,68 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the leader of the store does not hear from {{ $labels.member }}"
-          description: "The next failure may stop the store. Start that member, or replace it."
+          description: "The next failure may stop the store. Start that member, or replace it; see docs/store-operations.md#a-lost-volume."
       - alert: HardtackStoreWithoutDatabase
         expr: hardtack_store_postgres_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot use its store in PostgreSQL: its entities and singletons have stopped"
-          description: "HT-KV-POSTGRES-DOWN in its log has the cause."
+          description: "HT-KV-POSTGRES-DOWN in its log has the cause. Check the database and its pooler."
       - alert: HardtackStoreDiskFull
         expr: hardtack_store_disk_full == 1
         labels: {severity: critical}
         annotations:
           summary: "the disk of the store on {{ $labels.instance }} is full"
-          description: "Writes go on when there is room."
+          description: "Writes fail if no majority of the members has room. Free some space, and the member continues by itself; see docs/store-operations.md#a-full-disk."
       - alert: HardtackStoreMemberBehind
         expr: hardtack_store_member_lag_entries > 10000
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} stays behind in the store, as {{ $labels.instance }} sees it"
-          description: "`hardtack raft status` on the leader shows whether it is online."
+          description: "`hardtack raft status` on the leader shows whether it is online. It logs HT-RAFT-FAILED if its disk is damaged, and HT-RAFT-DISK if its disk is slow. If it cannot keep up, replace it."
       - alert: HardtackMessagesDropped
         expr: rate(hardtack_messages_dropped_total[5m]) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "actors of {{ $labels.instance }} lose messages"
-          description: "Their mailboxes are full, or they refuse what they get: the column `dropped` of `hardtack actors`."
+          description: "The column DROPPED of `hardtack actors` shows the actor. It is too slow or refuses its messages, or `mailbox_messages` is too small for its peaks of load."
       - alert: HardtackStoreFull
         expr: hardtack_store_full == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the store on {{ $labels.instance }} is full, and refuses writes that make it larger"
-          description: "Delete keys, or raise `bytes` in [kv]."
+          description: "Delete keys, forget entities, or raise `bytes` or `leases` in [kv]; see docs/store-operations.md#a-full-store."
       - alert: HardtackStoreNearlyFull
         expr: hardtack_store_bytes > 0.9 * hardtack_store_limit_bytes
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "the store on {{ $labels.instance }} has used nine tenths of its memory"
-          description: "Delete keys, or raise `bytes` in [kv]."
+          description: "Delete keys, forget entities, or raise `bytes` in [kv], before writes fail."
       - alert: HardtackEntityStorageLost
         expr: hardtack_entity_storage_lost == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write to the storage of the entities {{ $labels.type }}"
-          description: "Other hosts take its shards if they can. Its log says why."
+          description: "Its log says why, for example in HT-POSTGRES-FAILED. Other hosts take its shards until the storage works. If all hosts report this, no entity of the type can change."
       - alert: HardtackEntityStorageWrong
         expr: hardtack_entity_storage_wrong == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has another storage than the entities {{ $labels.type }} are in"
-          description: "It takes no shards. HT-ENTITY-HOST in its log names both storages."
+          description: "It takes no shards. HT-ENTITY-HOST in its log names both storages. Correct its connection string, or see docs/entities.md#storages to change the storage."
       # After a restart or a move, the new host may need an hour to come across the post.
       - alert: HardtackEntityPostsStuck
         expr: max without (instance) (max_over_time(hardtack_entity_posts_stuck[65m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
-          description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors."
+          description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors. Repair the cause, or cancel the post; see docs/data.md#a-post-that-fails. The alert ends 65 minutes later."
       # The second term finds a supervisor that has given up before the first scrape.  The restarts of an upgrade end too soon to count.
       - alert: HardtackSupervisorInTrouble
         expr: increase(hardtack_supervisors_given_up_total[1h]) > 0 or (hardtack_supervisors_given_up_total > 0 unless hardtack_supervisors_given_up_total offset 1h) or increase(hardtack_supervisor_restarts_total[3m]) > 0 or hardtack_children_waiting > 0 or hardtack_children_held_back > 0
@@ -121,23 +122,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a supervisor on {{ $labels.instance }} has given up, keeps restarting children, or cannot start them"
-          description: "`hardtack top` names the supervisor, and `hardtack inspect` shows its children with their last errors."
+          description: "`hardtack top` names the supervisor, and `hardtack inspect` shows its children with their last errors. If it has given up, read the log before HT-SUPERVISOR-GIVE-UP."
       - alert: HardtackSubprocessCrashes
         expr: increase(hardtack_subprocess_crashes_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "the subprocess {{ $labels.subprocess }} on {{ $labels.instance }} has crashed"
-          description: "`hardtack subprocesses {{ $labels.subprocess }}` shows the signal, the actor and the backtrace."
+          description: "`hardtack subprocesses {{ $labels.subprocess }}` shows the signal, the actor and the backtrace. Fix the bug, and run `hardtack upgrade`."
       - alert: HardtackSubprocessDown
         expr: hardtack_subprocess_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the subprocess {{ $labels.subprocess }} on {{ $labels.instance }} does not start again"
-          description: "`hardtack subprocesses {{ $labels.subprocess }}` shows why."
+          description: "`hardtack subprocesses {{ $labels.subprocess }}` shows why. Remove the cause, or run `hardtack upgrade` or `hardtack rollback`."
       - alert: HardtackSubprocessRolledBack
         expr: increase(hardtack_subprocess_rollbacks_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "the subprocess {{ $labels.subprocess }} on {{ $labels.instance }} was rolled back"
-          description: "Its file still has the bad code, which a restart of the node would run."
+          description: "HT-SUBPROCESS-ROLLED-BACK in the log says why. Replace the file, because a restart of the node would run the bad code again."

@@ -18,7 +18,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: Prometheus finds no node any more
-              description: All nodes have left its discovery within the last day. No other alert can fire.
+              description: All nodes have left its discovery within the last day, so no other alert can fire. Look for pending or evicted pods.
       - {eval_time: 80m, alertname: HardtackNodesVanished, exp_alerts: []}
   - name: a stuck post raises one alert, which outlasts a move and ends after the repair
     interval: 1m
@@ -40,7 +40,7 @@ tests:
           - exp_labels: {severity: warning, type: order}
             exp_annotations:
               summary: posts of the entities order keep failing, or are set aside
-              description: "`hardtack entities posts order --failing` lists them with their errors."
+              description: "`hardtack entities posts order --failing` lists them with their errors. Repair the cause, or cancel the post; see docs/data.md#a-post-that-fails. The alert ends 65 minutes later."
       - {<<: *fires, eval_time: 79m}
       - {<<: *fires, eval_time: 81m}
       - {eval_time: 156m, alertname: HardtackEntityPostsStuck, exp_alerts: []}
@@ -61,7 +61,7 @@ tests:
           - exp_labels: {severity: warning, instance: loop}
             exp_annotations:
               summary: a supervisor on loop has given up, keeps restarting children, or cannot start them
-              description: &advice "`hardtack top` names the supervisor, and `hardtack inspect` shows its children with their last errors."
+              description: &advice "`hardtack top` names the supervisor, and `hardtack inspect` shows its children with their last errors. If it has given up, read the log before HT-SUPERVISOR-GIVE-UP."
           - exp_labels: {severity: warning, instance: early}
             exp_annotations:
               summary: a supervisor on early has given up, keeps restarting children, or cannot start them

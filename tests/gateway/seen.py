@@ -180,17 +180,20 @@ def grafana(scene):
 
 @scenario
 def alerts(scene):
-    """Every metric that the alerts ask for is there, and operations.md says what
-    to do at each."""
+    """Every metric that the alerts ask for is there.  Each alert has a summary and a
+    description, and the sections of the manual that they name exist."""
     types = exported(scene) | {"hardtack_store_postgres_up"}  # alone_scenarios.py reads this one
     types |= {"hardtack_certificate_expiry_time_seconds"}  # test_secure.c and test_revoke.c read this one
     with open(os.path.join(ROOT, "config", "alerts.yml"), encoding="utf-8") as file:
         rules = file.read()
     asked = {m for e in re.findall(r"expr: (.*)", rules) for m in re.findall(r"\bhardtack_\w+", e)}
     equal(sorted(asked - types), [], "asked for, and not exported")
-    with open(os.path.join(ROOT, "docs", "operations.md"), encoding="utf-8") as file:
-        told = re.findall(r"^\| `(Hardtack\w+)` \|", file.read(), re.M)
-    equal(told, re.findall(r"alert: (\w+)", rules))
+    for rule in rules.split("- alert: ")[1:]:
+        equal(re.findall(r'(summary|description): ".+"', rule), ["summary", "description"], rule.split()[0])
+    for page, anchor in re.findall(r"(docs/[\w-]+\.md)#([\w-]+)", rules):
+        with open(os.path.join(ROOT, page), encoding="utf-8") as file:
+            headings = re.findall(r"^#+ (.*)", file.read().lower(), re.M)
+        equal(anchor.replace("-", " ") in headings, True, f"{page} has the section {anchor}")
 
 
 @scenario
