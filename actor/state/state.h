@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* state.h - the structs of the node, its actors and its schedulers.  All
- * modules of actor/ share them; higher layers use actor/runtime.h instead.
+ * modules of actor/ share them, and so do a few files of higher layers.
  *
  * An actor lives in a slot, an entry of the node's table of actors.  Slots are
  * allocated in chunks and freed only with the node, so any thread may read any
