@@ -20,7 +20,13 @@ int main()
     Calc__Calculator_Service service = {CALC__CALCULATOR__BASE_INIT};
     service.div = ht::method<&Calculator::div>;
     ht::node node("calculator.conf");
-    // The object lives as long as the actor.
-    node.spawn<Calculator>("calculator", service);
+    // The supervisor makes a new Calculator whenever the actor has ended.
+    ht_child_spec child = {};
+    child.actor.name = "calculator";
+    child.actor.behavior = ht::behavior<Calculator>(service);
+    ht_supervisor_spec supervisor = {};
+    supervisor.children = &child;
+    supervisor.children_count = 1;
+    ht::check(ht_supervisor_start(node, &supervisor, nullptr));
     node.run();
 }
