@@ -107,7 +107,7 @@ sick: $(BUILD)/tests/sim/test_mesh ## releasing: one sick node among 32, for 100
 stacks: ## tests: the switch between stacks, with each compiler and checker that is installed
 	$(Q)scripts/test-stack
 
-soak: all ## releasing: 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
+soak: all $(BUILD)/tests/age/heap.so ## releasing: 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
 	$(Q)$(PYTEST_ALONE) -s --timeout=0 tests/system/soak.py
 
 interop: ## tests: against real ractor_cluster nodes (needs cargo)
@@ -177,10 +177,12 @@ $(TOOLS): $(BUILD)/%: $(BUILD)/%.o $(PB_KV:.c=.o) $(LIB_A)
 $(BUILD)/tests/interop/cpeer: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/interop/*.c)) $(BUILD)/examples/calculator/calculator.pb-c.o
 
 # A sanitizer must be the first library of its process, so its tests preload nothing.
-tests: $(if $(findstring sanitize,$(SAN)),,$(BUILD)/tests/runner/hash_cache.so)
+tests: $(if $(findstring sanitize,$(SAN)),,$(BUILD)/tests/runner/hash_cache.so $(BUILD)/tests/age/heap.so)
 $(BUILD)/tests/runner/hash_cache.so: $(BUILD)/tests/runner/hash_cache.o
 	$(Q)$(CC) -shared $(LDFLAGS) -o $@ $< $(shell $(PKG_CONFIG) --libs libsodium)
 $(BUILD)/tests/runner/hash_cache.o: private override SAN =
+$(BUILD)/tests/age/heap.so: $(BUILD)/tests/age/heap.o
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $<
 
 $(SH_TESTS): $(BUILD)/%: %.sh
 	$(Q)mkdir -p $(@D) && $(SYMLINK) $(abspath $<) $@

@@ -10,12 +10,14 @@
  *
  * A round runs the body `count` times with ever new names, lets a month pass,
  * and runs it once more.  The second round must add no bytes to the heap, which
- * also holds the simulated disks.  Entities have their rows in tests/entity. */
+ * also holds the simulated disks.  Entities have their rows in tests/entity,
+ * and the Python package in tests/python/test_age.py. */
 #ifndef TESTS_AGE_AGE_H
 #define TESTS_AGE_AGE_H
 
 #include <hardtack/test.h>
 
+#include "tests/age/heap.h"
 #include "tests/lib/check.h"
 
 struct age_row {
@@ -53,9 +55,5 @@ void age_fill_link(ht_node *a, ht_node *b);
     }                                                                          \
     static void test##_body(__attribute__((unused)) ht_sim *sim,               \
                             __attribute__((unused)) const char *name)
-
-/* heap.c: returns the bytes that the process has allocated and not freed.  No
- * cache of an allocator counts. */
-int64_t age_heap_bytes(void);
 
 #endif /* TESTS_AGE_AGE_H */

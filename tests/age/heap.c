@@ -5,7 +5,8 @@
 #include <malloc.h>
 
 #include "base/data/mem_cache.h"
-#include "tests/age/age.h"
+#include "tests/age/heap.h"
+#include "tests/lib/check.h"
 
 #if !HTI_RECYCLE
 
@@ -28,7 +29,7 @@ void libc_free(void *block) __asm__("__libc_free");
 REPLACES_LIBC size_t
 size_of(void *block) __asm__("__sanitizer_get_allocated_size");
 
-static _Atomic size_t used;
+static _Atomic size_t used, blocks;
 
 size_t size_of(void *block)
 {
@@ -38,6 +39,14 @@ size_t size_of(void *block)
 static void *counted(void *block)
 {
     used += size_of(block);
+    blocks += block != NULL;
+    return block;
+}
+
+static void *uncounted(void *block)
+{
+    used -= size_of(block);
+    blocks -= block != NULL;
     return block;
 }
 
@@ -53,8 +62,7 @@ REPLACES_LIBC void *calloc(size_t count, size_t size)
 
 REPLACES_LIBC void *realloc(void *block, size_t size)
 {
-    used -= size_of(block);
-    return counted(libc_realloc(block, size));
+    return counted(libc_realloc(uncounted(block), size));
 }
 
 REPLACES_LIBC void *aligned_alloc(size_t alignment, size_t size)
@@ -70,8 +78,7 @@ REPLACES_LIBC int posix_memalign(void **ret, size_t alignment, size_t size)
 
 REPLACES_LIBC void free(void *block)
 {
-    used -= size_of(block);
-    libc_free(block);
+    libc_free(uncounted(block));
 }
 
 int64_t age_heap_bytes(void)
@@ -79,6 +86,11 @@ int64_t age_heap_bytes(void)
     /* A mapped block is rounded to pages, and glibc maps fewer over time. */
     (void)mallopt(M_MMAP_MAX, 0);
     return (int64_t)used;
+}
+
+int64_t age_heap_blocks(void)
+{
+    return (int64_t)blocks;
 }
 
 #else
