@@ -17,7 +17,7 @@ static struct polls play(struct hti_pauses *pauses, const char *pattern)
 
     for (unsigned round = 0; round < ROUNDS; round++) {
         for (const char *at = pattern; *at != '\0'; at++) {
-            bool polls_now = hti_pause_should_poll(pauses);
+            bool polls_now = hti_pause_should_poll(pauses, 0);
 
             polls.found += polls_now && *at != 'L';
             polls.missed += polls_now && *at == 'L';
@@ -54,6 +54,33 @@ TEST(test_polling_resumes)
         (void)play(&pauses, "L");
         CHECK(play(&pauses, busy[i]).found > ROUNDS * 9 / 10);
     }
+}
+
+#define MS UINT64_C(1000000)
+
+TEST(test_polling_rests_after_the_core_was_lost)
+{
+    struct hti_pauses pauses = {0};
+
+    hti_pause_yielded(&pauses, 0, 3 * MS);
+    CHECK(!hti_pause_should_poll(&pauses, 50 * MS));
+    CHECK(hti_pause_should_poll(&pauses, 100 * MS));
+}
+
+TEST(test_a_yield_to_a_quick_peer_causes_no_rest)
+{
+    struct hti_pauses pauses = {0};
+
+    hti_pause_yielded(&pauses, 0, MS / 10);
+    CHECK(hti_pause_should_poll(&pauses, MS / 10));
+}
+
+TEST(test_a_process_that_was_suspended_polls_again)
+{
+    struct hti_pauses pauses = {0};
+
+    hti_pause_yielded(&pauses, 0, 60000 * MS);
+    CHECK(hti_pause_should_poll(&pauses, 61000 * MS));
 }
 
 CHECK_MAIN(NULL, NULL)
