@@ -14,6 +14,17 @@ static bool has_nul(const ProtobufCFieldDescriptor *field, ht_bytes value)
            memchr(value.data, '\0', value.len) != NULL;
 }
 
+/* Most schemas number their fields from 1 without a gap, which saves the
+ * search. */
+static const ProtobufCFieldDescriptor *
+field_of(const ProtobufCMessageDescriptor *message, uint32_t number)
+{
+    return number <= message->n_fields &&
+                   message->fields[number - 1].id == number
+               ? &message->fields[number - 1]
+               : protobuf_c_message_descriptor_get_field(message, number);
+}
+
 /* Checks one field, whose key was read already. */
 static bool is_field_valid(const ProtobufCMessageDescriptor *message,
                            struct hti_pb_in *in,
@@ -23,14 +34,18 @@ static bool is_field_valid(const ProtobufCMessageDescriptor *message,
 {
     const ProtobufCFieldDescriptor *field;
     ht_bytes value;
+    uint64_t number;
 
+    if ((key & 7) == HTI_PB_VARINT) {
+        return hti_pb_varint(in, &number);
+    }
     if ((key & 7) != HTI_PB_LEN) {
         return hti_pb_skip(in, key, depth);
     }
     if (!hti_pb_len(in, &value)) {
         return false;
     }
-    field = protobuf_c_message_descriptor_get_field(message, key >> 3);
+    field = field_of(message, key >> 3);
     if (field == NULL) {
         return true;
     }
