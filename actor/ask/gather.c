@@ -78,7 +78,7 @@ static ht_err add_actors(struct hti_proxy *c)
         hti_dir_key_make(&key, d->scope, d->group) != HT_OK) {
         return HT_EINVAL;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock_long_read(&dir->lock);
     if (d->refs != NULL) {
         add_refs(c, d->refs, d->refs_count);
     } else if (d->group == NULL) {
@@ -86,7 +86,7 @@ static ht_err add_actors(struct hti_proxy *c)
     } else if ((group = hti_dir_group_find(dir, &key)) != NULL) {
         add_refs(c, group->refs, group->count);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return HT_OK;
 }
 

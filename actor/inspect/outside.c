@@ -123,14 +123,14 @@ hti_groups_each(ht_node *node,
     const struct hti_dir_member *m;
     size_t total;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, (ht_ref){node->local_handle, pid});
     total = actor != NULL ? actor->members_count : 0;
     m = actor != NULL ? LIST_FIRST(&actor->members) : NULL;
     for (; m != NULL && max > 0; m = LIST_NEXT(m, of_actor), max--) {
         fn(m->key.group->key, m->key.group->group, arg);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return total;
 }
 

@@ -45,8 +45,8 @@ static const char *title_of(ht_node *node,
 static bool can_look_up_names(ht_node *node)
 {
     for (unsigned i = 0; i < LOCK_TRIES; i++) {
-        if (pthread_mutex_trylock(&node->directory->lock) == 0) {
-            pthread_mutex_unlock(&node->directory->lock);
+        if (hti_lock_try_long_read(&node->directory->lock)) {
+            hti_unlock(&node->directory->lock);
             return true;
         }
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);

@@ -24,7 +24,7 @@ ht_err hti_directory_new(ht_node *node, struct hti_directory **ret_directory)
         return HT_ENOMEM;
     }
     dir->cache = hti_name_cache_new();
-    if (dir->cache == NULL || pthread_mutex_init(&dir->lock, NULL) != 0) {
+    if (dir->cache == NULL || !hti_lock_init(&dir->lock)) {
         free(dir->cache);
         free(dir);
         return HT_ENOMEM;
@@ -339,9 +339,9 @@ ht_err hti_directory_register(struct hti_directory *dir,
         return HT_EINVAL;
     }
     hti_dir_note_name(dir, name);
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     err = register_locked(dir, pid, name, (size_t)len, false);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err;
 }
 
@@ -408,11 +408,12 @@ static uint64_t find(struct hti_directory *dir, const void *name, size_t len)
     struct hti_dir_name *found = NULL;
     unsigned hash = hti_hash(name, len);
     uint64_t pid = hti_name_cache_find(dir->cache, hash, name, len);
+    struct hti_spin *mark;
 
     if (pid != 0) {
         return pid;
     }
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     HASH_FIND_BYHASHVALUE(hh, dir->names, name, len, hash, found);
     if (found != NULL) {
         pid = found->actor->ref.pid;
@@ -420,7 +421,7 @@ static uint64_t find(struct hti_directory *dir, const void *name, size_t len)
     } else {
         pid = find_among_kin(dir, name, len);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return pid;
 }
 
@@ -436,8 +437,8 @@ hti_directory_find(struct hti_directory *dir, const void *name, size_t len)
 
 void hti_directory_await(struct hti_directory *dir)
 {
-    pthread_mutex_lock(&dir->lock);
-    pthread_mutex_unlock(&dir->lock);
+    hti_lock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 /* ---- private names ------------------------------------------------------ */
@@ -474,9 +475,9 @@ ht_err hti_directory_register_child(struct hti_directory *dir,
     if (!private_make(&key, owner, id)) {
         return HT_EINVAL;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     err = register_locked(dir, pid, key.bytes, key.len, true);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err;
 }
 
@@ -496,9 +497,10 @@ void hti_directory_child_id(struct hti_directory *dir,
     const size_t at = 1 + sizeof(uint64_t); /* see private_make() */
     const struct hti_dir_actor *actor;
     const struct hti_dir_name *name;
+    struct hti_spin *mark;
 
     buf[0] = '\0';
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     actor = hti_dir_actor_find(dir, (ht_ref){dir->node->local_handle, pid});
     name = actor != NULL ? TAILQ_FIRST(&actor->names) : NULL;
     for (; name != NULL; name = TAILQ_NEXT(name, of_actor)) {
@@ -507,7 +509,7 @@ void hti_directory_child_id(struct hti_directory *dir,
             buf[name->len - at] = '\0';
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
 }
 
 /* ---- reading ------------------------------------------------------------ */
@@ -518,16 +520,17 @@ const char *hti_directory_name(struct hti_directory *dir,
 {
     ht_ref ref = {hti_rt_local_handle(dir->node), pid};
     const struct hti_dir_actor *actor;
+    struct hti_spin *mark;
 
     buf[0] = '\0';
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     actor = hti_dir_actor_find(dir, ref);
     if (actor != NULL) {
         const char *name = hti_dir_actor_name(actor);
 
         memcpy(buf, name, strlen(name) + 1);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return buf;
 }
 
@@ -551,9 +554,9 @@ ht_err ht_unregister(ht_node *node, const char *text)
     if (hti_name_len(text) <= 0) {
         return HT_EINVAL;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     err = hti_dir_revoke(dir, text);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err != HT_OK && node->subprocess != NULL
                ? hti_dir_name_for_kin(dir, text, 0)
                : err;
@@ -599,7 +602,7 @@ void hti_directory_hide_names(struct hti_directory *dir, uint64_t pid)
     const struct hti_dir_actor *actor;
     struct hti_dir_name *name;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, (ht_ref){dir->node->local_handle, pid});
     if (actor != NULL) {
         TAILQ_FOREACH (name, &actor->names, of_actor) {
@@ -608,7 +611,7 @@ void hti_directory_hide_names(struct hti_directory *dir, uint64_t pid)
             name->told = false;
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
@@ -617,7 +620,7 @@ void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
     const struct hti_remote_ops *remote = dir->node->remote;
     struct hti_dir_actor *actor;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, ref);
     if (actor != NULL) {
         /* Peers take the actor out of its groups by themselves. */
@@ -632,20 +635,20 @@ void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
         names_free(dir, actor);
         hti_dir_actor_tidy(dir, actor);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_directory_node_down(struct hti_directory *dir, uint64_t node)
 {
     struct hti_dir_peer *peer;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     HASH_FIND(hh, dir->peers, &node, sizeof node, peer);
     if (peer != NULL) {
         hti_dir_forget_names(dir, peer);
         hti_dir_peer_leave(dir, peer);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_directory_free(struct hti_directory *dir)
@@ -680,7 +683,7 @@ void hti_directory_free(struct hti_directory *dir)
     assert(dir->known == NULL);
     hti_dir_forget_met(dir);
     hti_policy_free(dir->policy);
-    pthread_mutex_destroy(&dir->lock);
+    hti_lock_fini(&dir->lock);
     free(dir->cache);
     free(dir);
 }

@@ -85,18 +85,19 @@ ht_ref hti_dir_find_global(struct hti_directory *dir, const char *name)
     const struct hti_dir_group *group;
     struct hti_dir_key key;
     ht_ref ref = {0, 0};
+    struct hti_spin *mark;
 
     if (name == NULL ||
         hti_dir_key_make(&key, HT_GLOBAL_SCOPE, name) != HT_OK) {
         return ref;
     }
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     group = hti_dir_group_find(dir, &key);
     if (group != NULL &&
         (group->count == 1 || group->ends[HTI_RANK_FAR] == 1)) {
         ref = group->refs[0];
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return ref;
 }
 

@@ -140,9 +140,9 @@ void hti_rt_groups(ht_node *node,
                    hti_group_fn fn,
                    void *arg)
 {
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     hti_dir_groups(node->directory, range, fn, arg);
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
 }
 
 size_t hti_rt_groups_count(ht_node *node)
@@ -150,8 +150,8 @@ size_t hti_rt_groups_count(ht_node *node)
     struct hti_directory *dir = node->directory;
     size_t count;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     count = HASH_COUNT(dir->groups);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return count;
 }

@@ -22,7 +22,7 @@ static size_t members_copy(ht_node *node,
     if (hti_dir_key_make(&key, scope, group) != HT_OK) {
         return 0;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock_long_read(&dir->lock);
     found = hti_dir_group_find(dir, &key);
     if (found != NULL) {
         size_t copied;
@@ -33,7 +33,7 @@ static size_t members_copy(ht_node *node,
             memcpy(ret_refs, found->refs, copied * sizeof *ret_refs);
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return count;
 }
 
@@ -71,9 +71,9 @@ void ht_group_each(ht_node *node,
     struct hti_directory *dir = node->directory;
     const struct hti_dir_group *group;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     for (group = dir->groups; group != NULL; group = group->hh.next) {
         fn(group->key, group->group, group->refs, group->count, arg);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }

@@ -518,9 +518,9 @@ static ht_err set_member(
         return HT_EINVAL;
     }
     hti_warnings_hold();
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     err = hti_dir_set_member(node->directory, &news);
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     hti_warnings_release(node);
     return err;
 }
@@ -649,13 +649,13 @@ ht_err hti_rt_group_remote(ht_node *node,
     if (err != HT_OK) {
         return err;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     if (joined) {
         err = join_remote(dir, by, &key, pids, count);
     } else {
         leave_remote(dir, by, &key, pids, count);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err;
 }
 
@@ -664,13 +664,13 @@ void hti_rt_group_leave_all(ht_node *node, ht_ref ref)
     struct hti_directory *dir = node->directory;
     struct hti_dir_actor *actor;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, ref);
     if (actor != NULL && actor->peer != NULL) {
         hti_dir_leave_all(dir, actor);
         hti_dir_actor_tidy(dir, actor);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 static void update_ranks(struct hti_dir_peer *peer)
@@ -695,7 +695,7 @@ void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
     if (peer_state != NULL) {
         peer_state->left = peer_node;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
     if (peer != NULL && !peer->leaving) {
         peer->leaving = true;
@@ -703,7 +703,7 @@ void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
         hti_dir_names_last(peer);
         update_ranks(peer);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_rt_leave(ht_node *node, uint32_t hand_over_ms)
@@ -711,7 +711,7 @@ void hti_rt_leave(ht_node *node, uint32_t hand_over_ms)
     const struct hti_parent_ops *parent = hti_parent_ops_of(node);
     struct hti_directory *dir = node->directory;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     node->hands_over_until_ms = ht_now_ms(node) + hand_over_ms + 1;
     for (struct hti_dir_group *g = dir->groups; g != NULL; g = g->hh.next) {
         g->is_leaving = true;
@@ -720,7 +720,7 @@ void hti_rt_leave(ht_node *node, uint32_t hand_over_ms)
     if (parent != NULL) {
         parent->leaves(node->parent_arg, hand_over_ms);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
@@ -728,14 +728,14 @@ void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
     struct hti_directory *dir = node->directory;
     struct hti_dir_peer *peer;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
     if (peer != NULL && peer->reach != reach) {
         peer->reach = reach;
         hti_dir_tell_kin_peer(dir, peer);
         update_ranks(peer);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 bool hti_node_is_unreachable(ht_node *node, uint64_t handle)
@@ -743,14 +743,15 @@ bool hti_node_is_unreachable(ht_node *node, uint64_t handle)
     struct hti_directory *dir = node->directory;
     const struct hti_dir_peer *peer;
     bool is_broken;
+    struct hti_spin *mark;
 
     if (handle == node->local_handle || node->remote == NULL) {
         return false;
     }
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
     is_broken = peer != NULL && peer->reach != HTI_REACH_WELL;
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return is_broken ||
            node->remote->node_state(node->remote_arg, handle) != HT_OK;
 }

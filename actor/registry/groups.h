@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* groups.h - declares the records of the directory, which is a node's registry
  * of actor names and process groups.  Only the files of actor/registry use
- * them.  Every access needs the directory's lock.
+ * them.  Every access needs the directory's lock.  Lookups share that lock, so
+ * they may change only atomic fields.
  *
  * In this picture, each word stands for a struct hti_dir_WORD.  A --< B and
  * B >-- A both mean that one A has many B:
@@ -25,7 +26,6 @@
 #ifndef HTI_ACTOR_REGISTRY_GROUPS_H
 #define HTI_ACTOR_REGISTRY_GROUPS_H
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -34,6 +34,7 @@
 #include "actor/registry/key_hash.h"
 #include "base/data/table.h"
 #include "base/data/tree.h"
+#include "base/os/shared_lock.h"
 
 struct hti_dir_name {
     UT_hash_handle hh; /* by text */
@@ -177,7 +178,7 @@ struct hti_dir_group {
     uint32_t seats[HTI_CIRCLES]; /* of this node */
     bool is_leaving; /* This node leaves, so its members are chosen last. */
     size_t cap;
-    size_t turn; /* of ht_group_pick() */
+    _Atomic size_t turn; /* of ht_group_pick() */
     LIST_HEAD(, hti_dir_share) shares;
     struct hti_dir_change gone; /* while a node goes down */
     SLIST_ENTRY(hti_dir_group) of_down;
@@ -205,10 +206,7 @@ struct hti_dir_watch {
 struct hti_directory {
     ht_node *node;
     struct hti_name_cache *cache; /* of names; read without the lock */
-    /* Lookups read the cache's address, and must not share a cache line with
-     * the lock. */
-    char gap[128];
-    pthread_mutex_t lock;
+    struct hti_lock lock;
     struct hti_dir_actor *actors;
     struct hti_dir_name *names;  /* of actors here */
     struct hti_dir_known *known; /* of others */
@@ -242,7 +240,7 @@ struct hti_directory {
     struct hti_dir_met *met; /* see guests.c */
     /* A subprocess is applying a change that its parent has reported. */
     bool copying;
-    uint64_t rolls; /* how many random numbers the routes have used */
+    _Atomic uint64_t rolls; /* how many random numbers the routes have used */
 };
 
 static inline bool hti_dir_has_slashes(struct hti_directory *dir)

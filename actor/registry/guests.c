@@ -44,7 +44,7 @@ void hti_rt_node_met(ht_node *node, const char *name)
         return; /* the node still counts while it is connected */
     }
     memcpy(met->name, name, len);
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     HASH_FIND(hh, dir->met, name, len, old);
     if (old != NULL || HASH_COUNT(dir->met) == MET_MAX) {
         forget(dir, old != NULL ? old : dir->met);
@@ -54,7 +54,7 @@ void hti_rt_node_met(ht_node *node, const char *name)
     if (!hti_in_table(&met->hh)) {
         free(met);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 struct search {
@@ -80,9 +80,9 @@ bool hti_names_a_node(ht_node *node, const char *text)
     if (node->subprocess != NULL) {
         return node->subprocess->names_a_node(node->remote_arg, text);
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     HASH_FIND(hh, dir->met, text, search.len, met);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     consider(node->name, &search);
     if (met == NULL && node->remote != NULL &&
         node->remote->each_node != NULL) {
@@ -110,16 +110,17 @@ static bool is_guest(struct hti_directory *dir, const char *name, ht_ref holder)
     const struct hti_dir_group *group;
     struct hti_dir_key key;
     bool is = false;
+    struct hti_spin *mark;
 
     if (hti_dir_key_make(&key, HTI_SCOPE_GUESTS, name) != HT_OK) {
         return false;
     }
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     group = hti_dir_group_find(dir, &key);
     for (size_t i = 0; group != NULL && i < group->count; i++) {
         is |= group->refs[i].node == holder.node;
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return is;
 }
 

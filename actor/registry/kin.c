@@ -110,7 +110,7 @@ hti_dir_name_for_kin(struct hti_directory *dir, const char *name, uint64_t pid)
     if (hti_name_len(name) <= 0 || hti_begins(name, HTI_SYSTEM_PREFIX)) {
         return pid != 0 ? HT_EINVAL : HT_ENOENT;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     holder = hti_dir_pid_on(dir, HTI_KIN_HANDLE, name);
     if (pid == 0) {
         err = holder != 0 ? HT_OK : HT_ENOENT;
@@ -127,7 +127,7 @@ hti_dir_name_for_kin(struct hti_directory *dir, const char *name, uint64_t pid)
                              .name = name,
                              .has = pid != 0});
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err;
 }
 

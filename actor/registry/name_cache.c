@@ -64,14 +64,17 @@ void hti_name_cache_set(struct hti_name_cache *cache,
                         uint64_t pid)
 {
     struct entry *e = &cache->entries[hash % ENTRIES];
+    uint32_t version = atomic_load(&e->version) & ~1u;
 
     if (len > sizeof(e->words) ||
         hti_name_cache_find(cache, hash, name, len) == pid) {
         return;
     }
-    /* A reader that sees one of the release stores also sees the odd version.
-     */
-    atomic_fetch_add(&e->version, 1);
+    /* Of two lookups that share the lock, only one writes the entry.  A reader
+     * that sees one of the release stores also sees the odd version. */
+    if (!atomic_compare_exchange_strong(&e->version, &version, version + 1)) {
+        return;
+    }
     atomic_store_explicit(&e->pid, pid, memory_order_release);
     atomic_store_explicit(&e->len, (uint32_t)len, memory_order_release);
     for (size_t at = 0; at < len; at += 8) {

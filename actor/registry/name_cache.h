@@ -23,7 +23,7 @@ uint64_t hti_name_cache_find(const struct hti_name_cache *cache,
                              const void *name,
                              size_t len);
 /* Stores the pid for the name, or forgets the name if pid is 0.  The directory
- * lock must be held. */
+ * lock must be held, and to forget a name it must not be shared. */
 void hti_name_cache_set(struct hti_name_cache *cache,
                         unsigned hash,
                         const void *name,

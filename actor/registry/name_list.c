@@ -16,7 +16,7 @@ void ht_name_each(ht_node *node,
     const char *here = hti_rt_name(node);
     const struct hti_dir_place *place;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     for (const struct hti_dir_name *name = dir->names; name != NULL;
          name = name->hh.next) {
         if (!name->private) {
@@ -29,5 +29,5 @@ void ht_name_each(ht_node *node,
             fn(place->peer->name, known->text, arg);
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }

@@ -210,9 +210,9 @@ ht_err hti_rt_name_remote(ht_node *node,
     struct hti_directory *dir = node->directory;
     ht_err err;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     err = hti_dir_name_remote(dir, by, name, pid);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err;
 }
 
@@ -244,17 +244,18 @@ uint64_t hti_rt_name_on(ht_node *node, uint64_t peer, ht_bytes name)
     struct hti_directory *dir = node->directory;
     char text[HTI_NAME_BYTES_MAX + 1] = "";
     uint64_t pid;
+    struct hti_spin *mark;
 
     if (name.len >= sizeof(text)) {
         return 0;
     }
     memcpy(text, name.data, name.len);
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     pid = hti_dir_pid_on(dir, peer, text);
     if (pid == 0 && hti_has_slash(name)) {
         pid = hti_dir_pid_on(dir, peer, HT_ENTITIES);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return pid;
 }
 
@@ -268,19 +269,20 @@ bool hti_rt_is_system_on(ht_node *node,
     const struct hti_dir_place *place;
     struct hti_dir_peer *there;
     bool is = false;
+    struct hti_spin *mark;
 
     if (name.data != NULL) {
         return name.len >= prefix &&
                memcmp(name.data, HTI_SYSTEM_PREFIX, prefix) == 0;
     }
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     HASH_FIND(hh, dir->peers, &peer, sizeof peer, there);
     place = there != NULL ? TAILQ_FIRST(&there->places) : NULL;
     for (; !is && place != NULL && is_system(place);
          place = TAILQ_NEXT(place, of_peer)) {
         is = place->pid == pid;
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return is;
 }
 
@@ -291,8 +293,9 @@ ht_ref hti_dir_find_remote(struct hti_directory *dir,
     const struct hti_dir_known *known;
     const struct hti_dir_place *place = NULL;
     ht_ref ref = {0, 0};
+    struct hti_spin *mark;
 
-    pthread_mutex_lock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
     known = known_find(dir, name);
     if (known != NULL) {
         place = LIST_FIRST(&known->places);
@@ -307,6 +310,6 @@ ht_ref hti_dir_find_remote(struct hti_directory *dir,
     if (place != NULL) {
         ref = (ht_ref){place->peer->node, place->pid};
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock_read(&dir->lock, mark);
     return ref;
 }

@@ -209,7 +209,7 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
     const struct hti_remote_ops *remote = node->remote;
     struct hti_policy *old;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     old = dir->policy;
     if (hti_policy_equal(old, policy)) {
         old = policy;
@@ -231,7 +231,7 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
             set_senders(dir, atomic_load(&hti_slot_at(node, i)->pid));
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     hti_policy_free(old);
 }
 
@@ -422,9 +422,9 @@ bool hti_rt_may_join(ht_node *node,
     bool yes = (atomic_load(&rights->word) & HTI_MAY_ALL) != 0;
 
     if (!yes) {
-        pthread_mutex_lock(&node->directory->lock);
+        hti_lock(&node->directory->lock);
         yes = may_group(node, rights, HTI_JOIN, scope, group, false);
-        pthread_mutex_unlock(&node->directory->lock);
+        hti_unlock(&node->directory->lock);
     }
     return yes;
 }
@@ -438,9 +438,9 @@ bool hti_rights_ask(ht_node *node,
     struct hti_directory *dir = node->directory;
     bool yes;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock_long_read(&dir->lock);
     yes = ask(dir, rights, verb, pid, method);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return yes;
 }
 
@@ -475,9 +475,9 @@ bool hti_rt_may(ht_node *node,
     struct hti_directory *dir = node->directory;
     bool yes;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock_long_read(&dir->lock);
     yes = may_target(dir, rights, verb, target, method);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return yes;
 }
 
@@ -489,10 +489,10 @@ bool hti_rt_may_host(ht_node *node,
     struct hti_principal who;
     bool yes;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     who = who_of(dir, rights);
     yes = hti_may_host(dir->policy, &who, member);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return yes;
 }
 
@@ -501,10 +501,10 @@ bool hti_rt_has_rules_for(ht_node *node, const char *name)
     struct hti_directory *dir = node->directory;
     bool has;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     has = hti_policy_names(
         dir->policy, &(struct hti_principal){HTI_CERTIFIED, .name = name});
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return has;
 }
 
@@ -515,7 +515,7 @@ void hti_rt_set_rights(ht_node *node,
     struct hti_directory *dir = node->directory;
     struct hti_principal matched;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     hti_rights_fini(rights);
     rights->who = *who;
     rights->wildcards = hti_policy_wildcards(dir->policy, who);
@@ -524,7 +524,7 @@ void hti_rt_set_rights(ht_node *node,
     rights->restriction = hti_policy_restriction(dir->policy, &matched);
     rights->may_replicate = hti_may_replicate(dir->policy, &matched);
     atomic_store(&rights->word, hti_policy_peer(dir->policy, &matched));
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_rights_fini(struct hti_rights *rights)

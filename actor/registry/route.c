@@ -130,11 +130,13 @@ static const struct hti_keys *circle_keys(const ht_node *node,
     return group->circles[circle];
 }
 
-/* Finds the members on the node that has the key.  HT_ENOMEM. */
+/* Finds the members on the node that has the key.  HT_ENOMEM: an index is
+ * missing. */
 static ht_err share_by_key(const ht_node *node,
                            struct hti_dir_group *group,
                            ht_route_near near,
                            uint64_t key,
+                           bool builds,
                            struct hti_dir_share **ret_share)
 {
     unsigned circle = near == HT_NEAR_ZONE ? HTI_CIRCLE_ZONE : HTI_CIRCLE_WELL;
@@ -146,7 +148,9 @@ static ht_err share_by_key(const ht_node *node,
         return HT_OK;
     }
     do {
-        keys = circle_keys(node, group, circle++);
+        keys =
+            builds ? circle_keys(node, group, circle) : group->circles[circle];
+        circle++;
     } while (keys != NULL && hti_keys_is_empty(keys));
     if (keys == NULL) {
         return HT_ENOMEM;
@@ -157,12 +161,13 @@ static ht_err share_by_key(const ht_node *node,
 }
 
 /* Members that other nodes do not know get keys only if there are no others. */
-static const struct hti_keys *local_keys(struct hti_dir_group *group)
+static const struct hti_keys *local_keys(struct hti_dir_group *group,
+                                         bool builds)
 {
     bool known = group->known_count > 0;
     size_t here = group->ends[HTI_RANK_HERE];
 
-    if (group->keys[known] == NULL) {
+    if (group->keys[known] == NULL && builds) {
         group->keys[known] = hti_keys_new(known ? group->known_count : here);
         for (size_t i = 0; i < here; i++) {
             if (group->members[i]->known == known) {
@@ -173,11 +178,12 @@ static const struct hti_keys *local_keys(struct hti_dir_group *group)
     return group->keys[known];
 }
 
-static const struct hti_keys *share_keys(struct hti_dir_share *share)
+static const struct hti_keys *share_keys(struct hti_dir_share *share,
+                                         bool builds)
 {
     struct hti_dir_member *m;
 
-    if (share->keys == NULL) {
+    if (share->keys == NULL && builds) {
         share->keys = hti_keys_new(share->count);
         TAILQ_FOREACH (m, &share->members, of_share) {
             hti_dir_index(&share->keys, m);
@@ -189,6 +195,7 @@ static const struct hti_keys *share_keys(struct hti_dir_share *share)
 static ht_err by_key(const ht_node *node,
                      struct hti_dir_group *group,
                      const ht_route *route,
+                     bool builds,
                      ht_ref *ret_ref)
 {
     uint64_t key = hti_hash_alike(route->key, route->key_len, 0);
@@ -196,8 +203,9 @@ static ht_err by_key(const ht_node *node,
     const struct hti_dir_member *m;
     struct hti_dir_share *share;
 
-    if (share_by_key(node, group, route->near, key, &share) == HT_OK) {
-        keys = share != NULL ? share_keys(share) : local_keys(group);
+    if (share_by_key(node, group, route->near, key, builds, &share) == HT_OK) {
+        keys = share != NULL ? share_keys(share, builds)
+                             : local_keys(group, builds);
     }
     if (keys == NULL) {
         return HT_ENOMEM;
@@ -276,25 +284,34 @@ less_loaded(ht_node *node, const struct candidate two[2], ht_route_near near)
 /* ---- the choice --------------------------------------------------------- */
 
 /* Chooses a member into ret[0].  Routing by load also chooses a second
- * candidate.  The directory lock must be held. */
+ * candidate.  The directory lock must be held, and must not be shared if this
+ * function `builds` the indexes that are missing. */
 static ht_err choose(ht_node *node,
-                     struct hti_dir_group *group,
+                     const struct hti_dir_key *key,
                      const ht_route *route,
+                     bool builds,
                      struct candidate ret[2])
 {
-    struct choice choice = choice_of(group, route->near);
+    struct hti_dir_group *group = hti_dir_group_find(node->directory, key);
+    struct choice choice;
+    size_t unused = 0;
 
+    if (group == NULL) {
+        return HT_ENOENT;
+    }
+    choice = choice_of(group, route->near);
     switch (route->by) {
     case HT_BY_TURN:
         /* The first turn is random.  Otherwise all clients that make only one
          * call would choose the same member. */
         if (group->turn == 0) {
-            group->turn = (uint32_t)roll(node);
+            atomic_compare_exchange_strong(&group->turn, &unused,
+                                           (uint32_t)roll(node));
         }
         ret[0].ref = group->refs[choice.first + group->turn++ % choice.count];
         break;
     case HT_BY_KEY:
-        return by_key(node, group, route, &ret[0].ref);
+        return by_key(node, group, route, builds, &ret[0].ref);
     case HT_BY_LOAD:
         draw(node, &choice, ret);
         break;
@@ -325,8 +342,8 @@ ht_err ht_group_route(ht_node *node,
                       ht_ref *ret_ref)
 {
     struct hti_directory *dir = node->directory;
-    struct hti_dir_group *found;
     struct candidate two[2] = {0};
+    struct hti_spin *mark;
     struct hti_dir_key key;
     ht_err err;
 
@@ -342,10 +359,14 @@ ht_err ht_group_route(ht_node *node,
                       "key_len is 0, so all keys choose the same member; set "
                       "it to the length of the key");
     }
-    pthread_mutex_lock(&dir->lock);
-    found = hti_dir_group_find(dir, &key);
-    err = found != NULL ? choose(node, found, route, two) : HT_ENOENT;
-    pthread_mutex_unlock(&dir->lock);
+    mark = hti_lock_read(&dir->lock);
+    err = choose(node, &key, route, false, two);
+    hti_unlock_read(&dir->lock, mark);
+    if (err == HT_ENOMEM) {
+        hti_lock(&dir->lock);
+        err = choose(node, &key, route, true, two);
+        hti_unlock(&dir->lock);
+    }
     if (err != HT_OK) {
         return err;
     }
@@ -404,15 +425,16 @@ bool hti_group_other(ht_node *node,
     const struct hti_dir_group *group;
     struct hti_dir_key key;
     bool found;
+    struct hti_spin *mark;
 
     if (hti_dir_key_make(&key, dest->scope, dest->group) != HT_OK) {
         return false;
     }
-    pthread_mutex_lock(&node->directory->lock);
+    mark = hti_lock_read(&node->directory->lock);
     group = hti_dir_group_find(node->directory, &key);
     found = group != NULL &&
             choose_other(group, dest->route.near, tried, dice, ret_ref);
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock_read(&node->directory->lock, mark);
     return found;
 }
 

@@ -56,16 +56,16 @@ size_t hti_directory_bytes(struct hti_directory *dir)
 {
     size_t bytes;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock_long_read(&dir->lock);
     bytes = estimate(dir);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return bytes;
 }
 
 void hti_directory_try_bytes(struct hti_directory *dir, uint64_t *bytes)
 {
-    if (pthread_mutex_trylock(&dir->lock) == 0) {
+    if (hti_lock_try_long_read(&dir->lock)) {
         *bytes = estimate(dir);
-        pthread_mutex_unlock(&dir->lock);
+        hti_unlock(&dir->lock);
     }
 }

@@ -158,7 +158,7 @@ void hti_rt_snapshot_start(ht_node *node,
 {
     struct hti_directory *dir = node->directory;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     *s = (struct hti_snapshot){
         .ops = ops,
         .actor = ops->actor != NULL ? LIST_FIRST(&dir->advertised) : NULL,
@@ -169,7 +169,7 @@ void hti_rt_snapshot_start(ht_node *node,
     if (ops->started != NULL) {
         ops->started(arg);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 static void stop(struct hti_snapshot *s)
@@ -185,7 +185,7 @@ bool hti_rt_snapshot_slice(ht_node *node, struct hti_snapshot *s, void *arg)
     struct batch b = {.arg = arg};
     bool has_more;
 
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     b.ops = s->ops;
     if (b.ops != NULL) {
         int left = read_actors(s, &b, HTI_SNAPSHOT_SLICE);
@@ -198,15 +198,15 @@ bool hti_rt_snapshot_slice(ht_node *node, struct hti_snapshot *s, void *arg)
     if (!has_more) {
         stop(s);
     }
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     return has_more;
 }
 
 void hti_rt_snapshot_stop(ht_node *node, struct hti_snapshot *s)
 {
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     stop(s);
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
 }
 
 void hti_rt_snapshot_scope(ht_node *node,
@@ -217,7 +217,7 @@ void hti_rt_snapshot_scope(ht_node *node,
     struct hti_directory *dir = node->directory;
     struct batch b = {.ops = ops, .arg = arg};
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     for (struct hti_dir_group *group = hti_dir_scope_first(dir, scope);
          group != NULL; group = hti_dir_scope_next(group)) {
         for (size_t i = 0; i < group->ends[HTI_RANK_HERE]; i++) {
@@ -226,5 +226,5 @@ void hti_rt_snapshot_scope(ht_node *node,
     }
     batch_flush(&b);
     ops->done(arg);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }

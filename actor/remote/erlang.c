@@ -146,7 +146,7 @@ bool hti_rt_group_has_erlang(ht_node *node,
         hti_dir_key_make(&key, scope, group) != HT_OK) {
         return false;
     }
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock_long_read(&node->directory->lock);
     found = hti_dir_group_find(node->directory, &key);
     share = found != NULL ? LIST_FIRST(&found->shares) : NULL;
     while (
@@ -154,7 +154,7 @@ bool hti_rt_group_has_erlang(ht_node *node,
         !hti_rt_is_erlang(node, TAILQ_FIRST(&share->members)->key.ref.node)) {
         share = LIST_NEXT(share, of_group);
     }
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     return share != NULL;
 }
 
@@ -169,7 +169,7 @@ static void each_share(ht_node *node,
     struct hti_dir_group *group, *next;
     struct hti_dir_peer *peer;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
     for (group = peer != NULL ? hti_dir_scope_first(dir, scope) : NULL;
          group != NULL; group = next) {
@@ -183,7 +183,7 @@ static void each_share(ht_node *node,
             fn(dir, share);
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 static void reset_joins(struct hti_directory *dir, struct hti_dir_share *share)

@@ -208,14 +208,14 @@ size_t hti_group_cast(ht_node *node,
     if (hti_dir_key_make(&key, scope, group) != HT_OK || hti_is_dead(node)) {
         return 0;
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock_long_read(&dir->lock);
     found = hti_dir_group_find(dir, &key);
     refs = found != NULL ? hti_alloc(found->count * sizeof *refs) : NULL;
     if (refs != NULL) {
         count = found->count;
         memcpy(refs, found->refs, count * sizeof *refs);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     count = hti_broadcast(node, *view, refs, count).accepted;
     hti_free(refs);
     return count;

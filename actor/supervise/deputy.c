@@ -95,9 +95,9 @@ static void set_child(ht_actor *self, ht_ref child)
 {
     struct deputy *d = self->state;
 
-    pthread_mutex_lock(&self->node->directory->lock);
+    hti_lock(&self->node->directory->lock);
     d->child = child;
-    pthread_mutex_unlock(&self->node->directory->lock);
+    hti_unlock(&self->node->directory->lock);
     hti_child_set_real(d->health, child);
     if (self->node->subprocess == NULL && hti_is_local(self->node, child) &&
         hti_pid_process(child.pid) != 0) {
@@ -518,13 +518,13 @@ static bool is_deputy(ht_node *node, uint64_t pid, ht_ref *ret_child)
     const ht_actor *a;
     bool is_one;
 
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     a = hti_actor_find(node, pid);
     is_one = a != NULL && a->behavior == &behavior;
     if (is_one) {
         *ret_child = ((const struct deputy *)a->state)->child;
     }
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     return is_one;
 }
 

@@ -152,12 +152,12 @@ static bool is_replaced(ht_node *node, const struct kind *kind)
         hti_dir_key_make(&key, HT_SCOPE_KINDS, kind->name) != HT_OK) {
         return false;
     }
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     group = hti_dir_group_find(node->directory, &key);
     for (size_t i = 0; group != NULL && i < group->count; i++) {
         is |= group->refs[i].node == HTI_KIN_HANDLE;
     }
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     return is;
 }
 
@@ -474,9 +474,9 @@ static void drain(ht_actor *self, ht_ref from, uint64_t pid, ht_call call)
     bool is_busy = false;
 
     if (a != NULL && may_stop(node, from, a, pid)) {
-        pthread_mutex_lock(&node->directory->lock);
+        hti_lock(&node->directory->lock);
         is_busy = hti_dir_leave_groups(node->directory, pid);
-        pthread_mutex_unlock(&node->directory->lock);
+        hti_unlock(&node->directory->lock);
         is_busy = is_busy || !hti_slot_is_idle(a);
         if (hti_answer_needs_sweep(a)) {
             hti_answer_sweep(a, HTI_SWEEP_CLOSE);
@@ -665,12 +665,12 @@ ht_err hti_kind_spec(ht_node *node, const char *kind, ht_actor_spec *ret_spec)
 {
     const struct kind *found;
 
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     found = find_kind(node, kind);
     if (found != NULL) {
         *ret_spec = found->spec;
     }
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     return found != NULL ? HT_OK : HT_ENOENT;
 }
 
@@ -680,12 +680,12 @@ static struct kind *kind_get(ht_node *node, const char *name)
 {
     struct kind *kind;
 
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     kind = find_kind(node, name);
     if (kind != NULL) {
         atomic_fetch_add(&kind->refs, 1);
     }
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     return kind != NULL ? kind : kind_new(&(ht_kind_spec){.name = name});
 }
 

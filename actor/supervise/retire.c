@@ -41,9 +41,9 @@ static void withdraw(ht_node *node, struct retirement *r, bool is_late)
     uint64_t until_ms = node->drains_until_ms;
 
     hti_directory_hide_names(node->directory, r->pid);
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     (void)hti_dir_leave_groups(node->directory, r->pid);
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     r->phase = WITHDRAWN;
     r->phase_ms = ht_now_ms(node);
     r->flush = (struct hti_flush){.told_ms = r->phase_ms,

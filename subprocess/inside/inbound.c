@@ -168,13 +168,13 @@ static ht_err list_kin(ht_node *node, const struct hti_record *r)
                                       .known = (r->flags & HTI_KNOWN) != 0};
     ht_err err;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     dir->copying = true;
     err = news.scope != NULL ? hti_dir_set_member(dir, &news)
                              : hti_dir_name_remote(dir, &by, news.name,
                                                    news.has ? news.ref.pid : 0);
     dir->copying = false;
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     return err;
 }
 

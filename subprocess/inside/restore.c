@@ -116,10 +116,10 @@ static uint64_t find_heir(struct hti_uplink *uplink,
     ht_ref ref = {0};
     ht_err err;
 
-    pthread_mutex_lock(&uplink->node->directory->lock);
+    hti_lock(&uplink->node->directory->lock);
     ref.pid =
         hti_dir_holder(uplink->node->directory, hti_part_text(parcel->name));
-    pthread_mutex_unlock(&uplink->node->directory->lock);
+    hti_unlock(&uplink->node->directory->lock);
     if (ref.pid != 0) {
         (void)hti_utf8_format(
             why, HTI_CARRY_WHY,

@@ -172,7 +172,7 @@ static void list_names(ht_actor *self, struct hti_bytes *list)
     if (self->birth != NULL) {
         put_entry(list, "k", "", self->birth->kind);
     }
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, ht_self(self));
     if (actor != NULL) {
         /* Other nodes must know a guest as such before they find its name. */
@@ -196,7 +196,7 @@ static void list_names(ht_actor *self, struct hti_bytes *list)
             }
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 /* Returns the deputy that will follow the actor's successor, or none.  One of
@@ -403,14 +403,14 @@ static void leave_groups(ht_actor *self)
     struct hti_directory *dir = self->node->directory;
     struct hti_dir_actor *actor;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     actor = hti_dir_actor_find(dir, ht_self(self));
     if (actor != NULL) {
         hti_dir_unwatch_all(dir, actor);
         hti_dir_leave_all(dir, actor);
         hti_dir_actor_tidy(dir, actor);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 /* The watches end before terminate closes their descriptors.  epoll would go on

@@ -437,11 +437,11 @@ static ht_err expect(struct hti_relay *relay, const char *name)
     const struct hti_stand_in *s;
     bool comes;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     s = hti_stand_in_listed(relay->node, hti_dir_holder(dir, name));
     comes = s != NULL && s->is_carried && s->lineage == relay->lineage &&
             s->relay != relay && !relay->wants_promotion;
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     relay->expects = relay->expects || comes;
     return comes ? HT_OK : HT_ENOENT;
 }

@@ -57,14 +57,14 @@ void hti_mirror_join(struct hti_relay *relay)
     struct hti_family *family = relay->lineage->family;
     struct hti_directory *dir = relay->node->directory;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     hti_dir_each(dir, tell, relay);
     (void)hti_wire_send(&relay->wire,
                         &(struct hti_record){.kind = HTI_RECORD_SYNCED});
     pthread_mutex_lock(&family->lock);
     LIST_INSERT_HEAD(&family->relays, relay, entry);
     pthread_mutex_unlock(&family->lock);
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_mirror_listed(void *arg, const struct hti_dir_news *news)

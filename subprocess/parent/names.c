@@ -192,11 +192,11 @@ const char *hti_names_listed(struct hti_relay *relay,
                                                 : "it has too many names";
     }
     hti_warnings_hold();
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     if (!is_own || !relay->replaced || !news.has) {
         apply(relay, &news);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     hti_warnings_release(relay->node);
     return NULL;
 }
@@ -218,7 +218,7 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
     struct hti_dir_actor *actor, *next;
 
     hti_warnings_hold();
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     hti_cargo_hand_over(relay, before);
     for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
         STAILQ_FOREACH (entry, &s->held_back, entry) {
@@ -240,7 +240,7 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
             }
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
     hti_warnings_release(node);
     hti_names_dismiss(relay->lineage);
 }
@@ -288,7 +288,7 @@ void hti_names_keep(struct hti_relay *relay)
 {
     struct hti_directory *dir = relay->node->directory;
 
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
         const struct hti_dir_actor *actor = entry_of(relay->node, s->pid);
 
@@ -297,7 +297,7 @@ void hti_names_keep(struct hti_relay *relay)
             keep(s);
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 void hti_names_dismiss(struct hti_lineage *lineage)

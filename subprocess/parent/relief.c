@@ -99,7 +99,7 @@ void hti_relief_step(struct hti_relay *relay)
     }
     relay->relief_due_ms = now_ms + HTI_SETTLE_MS;
     relay->is_relieving = false;
-    pthread_mutex_lock(&dir->lock);
+    hti_lock(&dir->lock);
     for (struct hti_stand_in *s = relay->stand_ins;
          s != NULL && relay->replaced; s = s->hh.next) {
         if (!s->is_far_child || s->ended) {
@@ -112,7 +112,7 @@ void hti_relief_step(struct hti_relay *relay)
         }
         relieve(relay, s, now_ms >= relay->retired_ms + STAY_MS_MAX);
     }
-    pthread_mutex_unlock(&dir->lock);
+    hti_unlock(&dir->lock);
 }
 
 static bool is_named_child(ht_node *node, const struct hti_stand_in *s)

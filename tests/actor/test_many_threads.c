@@ -198,14 +198,14 @@ TEST(test_a_refused_sender_waits_for_the_move_of_the_name)
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &heir));
     found = ht_whereis(node, "moved");
     atomic_store(&node->parent_ops, &parent);
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     CHECK(pthread_create(&sender, NULL, ask_for_successor, &found) == 0);
     wait_for(&asking, 1);
     for (int i = 0; i < 100; i++) {
         sched_yield();
     }
     CHECK_OK(hti_dir_give(node->directory, heir.pid, "moved"));
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
     pthread_join(sender, NULL);
     atomic_store(&node->parent_ops, NULL);
     CHECK(ht_ref_equal(found, heir));
@@ -236,7 +236,7 @@ TEST(test_a_spawn_an_exit_and_a_name_need_no_common_lock)
     atomic_store(&ended, 0);
     CHECK_OK(ht_spawn(node, &spec, NULL));
     CHECK(!ht_ref_is_none(ht_whereis(node, "spawner")));
-    pthread_mutex_lock(&node->directory->lock);
+    hti_lock(&node->directory->lock);
     pthread_mutex_lock(&node->lock);
     CHECK_OK(ht_cast_name(node, NULL, "spawner", "", NULL, 0));
     wait_for(&ended, 1);
@@ -244,7 +244,7 @@ TEST(test_a_spawn_an_exit_and_a_name_need_no_common_lock)
         sched_yield();
     }
     pthread_mutex_unlock(&node->lock);
-    pthread_mutex_unlock(&node->directory->lock);
+    hti_unlock(&node->directory->lock);
 }
 
 CHECK_MAIN(setup, teardown)

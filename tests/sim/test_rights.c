@@ -142,9 +142,9 @@ TEST(test_a_destination_passes_over_a_guest_that_names_a_node)
     assert_string_equal(who_answers("user:17"), "user");
 
     /* A drain or an upgrade takes a child out of its groups. */
-    pthread_mutex_lock(&host->directory->lock);
+    hti_lock(&host->directory->lock);
     CHECK(!hti_dir_leave_groups(host->directory, child.pid));
-    pthread_mutex_unlock(&host->directory->lock);
+    hti_unlock(&host->directory->lock);
     assert_string_equal(who_answers(name), "real");
 }
 
