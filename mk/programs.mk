@@ -33,7 +33,7 @@ $(BUILD)/tests/system/plugins/entity_plugin.so $(BUILD)/tests/system/plugins/fra
 $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(PLUGIN_LIBS)
 
-$(filter-out %/shapes,$(BENCH_BINS)): $(BUILD)/%: $(BUILD)/%.o $(filter $(BUILD)/bench/%,$(PB_EX:.c=.o)) $(LIB_A)
+$(filter-out %/shapes %/traffic,$(BENCH_BINS)): $(BUILD)/%: $(BUILD)/%.o $(LIB_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 $(BUILD)/bench/gateway $(BUILD)/bench/gateway_tls: $(GW_A)
@@ -41,6 +41,8 @@ $(BUILD)/bench/kv: $(PB_KV:.c=.o)
 $(BUILD)/bench/scale: $(ENTITY_A) $(BUILD)/addons/gateway/http/pages.o
 $(BUILD)/bench/raftlog $(BUILD)/bench/scale: $(RAFT_A)
 
-# It links the shared libraries, so that LD_LIBRARY_PATH can replace them with those of a release.
+# These link the shared libraries, so that LD_LIBRARY_PATH can replace them with those of a release.
 $(BUILD)/bench/shapes: $(BUILD)/bench/shapes.o $(ENTITY_SO) $(RAFT_SO) $(LIB_SO)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $^ -pthread -Wl,--enable-new-dtags,-rpath,'$$ORIGIN/..'
+$(BUILD)/bench/traffic: $(BUILD)/bench/traffic.o $(BUILD)/bench/traffic.pb-c.o $(LIB_SO)
+$(BUILD)/bench/shapes $(BUILD)/bench/traffic:
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $^ $(LIBS) -Wl,--enable-new-dtags,-rpath,'$$ORIGIN/..'

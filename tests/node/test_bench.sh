@@ -11,6 +11,8 @@ for enc in none cookie; do
     timeout 60 "$bench/link" memory 3 $enc
 done
 timeout 60 "$bench/link" paced 1000 0.05 unix
+timeout 60 "$bench/traffic" bytes 3 5 0.02 none
+timeout 60 "$bench/traffic" typed 2 3 0.02 cookie
 timeout 60 "$bench/distance" group 100 remote
 timeout 60 "$bench/mesh" group 20 0.02
 timeout 60 "$bench/groups" 2 100
