@@ -73,7 +73,7 @@ static void measure(ht_node *node, enum way way, uint32_t *samples)
 
 int main(int argc, char **argv)
 {
-    static const char *const names[] = {"plain", "attached", "by descriptor"};
+    static const char *const names[] = {"plain", "attached", "polled"};
     size_t count = argc == 2 ? strtoul(argv[1], NULL, 10) * CALLS : 0;
     uint32_t *samples =
         count > 0 ? calloc(WAYS * count, sizeof(*samples)) : NULL;
@@ -91,7 +91,7 @@ int main(int argc, char **argv)
         }
     }
     for (enum way way = PLAIN; way < WAYS; way++) {
-        printf("%s: p50_us=%.2f\n", names[way],
+        printf("%s_us=%.2f\n", names[way],
                percentile(samples + way * count, count, 0.5));
     }
     ht_node_free(node);

@@ -7,7 +7,8 @@
  *   crowd beside SECONDS   An actor sleeps for 1 ms and then calls an idle one,
  *                          while 16 others always have a job of 100 us.  Prints
  *                          p50 and p99 of both steps together, and the jobs of
- *                          the luckiest actor over those of the unluckiest. */
+ *                          the luckiest actor over those of the unluckiest.
+ *                          idle_us is p50 before those actors start. */
 #include <hardtack/wait.h>
 #include <stdatomic.h>
 
@@ -139,26 +140,36 @@ static double unevenness(atomic_uint jobs[BUSY])
     return (double)most / (least > 0 ? least : 1);
 }
 
-static ht_err beside(ht_actor *self, void *seconds)
+/* Returns the number of samples. */
+static size_t sample(ht_actor *self, double seconds, uint32_t *samples)
 {
-    static const ht_behavior busy = {.handle = on_job};
     static const ht_behavior idle = {.handle = on_ping};
-    static uint32_t samples[SAMPLES_MAX];
-    static atomic_uint jobs[BUSY];
-    uint64_t end_ns = now_ns() + (uint64_t)(atof(seconds) * 1e9), began_ns;
+    uint64_t end_ns = now_ns() + (uint64_t)(seconds * 1e9), began_ns;
     ht_ref server = spawn(&idle, NULL);
     size_t count = 0;
     ht_reply reply;
 
-    for (unsigned i = 0; i < BUSY; i++) {
-        must(ht_cast(node, spawn(&busy, &jobs[i]), "Job", NULL, 0), "job");
-    }
     while ((began_ns = now_ns()) < end_ns && count < SAMPLES_MAX) {
         must(ht_sleep(self, 1), "sleep");
         must(ht_call_wait(node, server, "Ping", NULL, 0, 0, &reply), "call");
         ht_reply_fini(&reply);
         samples[count++] = (uint32_t)(now_ns() - began_ns);
     }
+    return count;
+}
+
+static ht_err beside(ht_actor *self, void *seconds)
+{
+    static const ht_behavior busy = {.handle = on_job};
+    static uint32_t samples[SAMPLES_MAX];
+    static atomic_uint jobs[BUSY];
+    size_t count = sample(self, atof(seconds) / 4, samples);
+
+    printf("idle_us=%.0f ", percentile(samples, count, 0.5));
+    for (unsigned i = 0; i < BUSY; i++) {
+        must(ht_cast(node, spawn(&busy, &jobs[i]), "Job", NULL, 0), "job");
+    }
+    count = sample(self, atof(seconds), samples);
     printf("unevenness=%.2f ", unevenness(jobs));
     printf("p50_us=%.0f p99_us=%.0f\n", percentile(samples, count, 0.5),
            percentile(samples, count, 0.99));

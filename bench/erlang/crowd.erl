@@ -18,11 +18,12 @@ main(["skynet", Text]) ->
     Sum = Leaves * (Leaves - 1) div 2,
     halt(0);
 main(["beside", Seconds]) ->
-    End = now_us() + list_to_integer(Seconds) * 1000000,
+    Us = list_to_integer(Seconds) * 1000000,
     Server = spawn(fun serve/0),
+    io:format("idle_us=~w ", [percentile(sample(Server, now_us() + Us div 4, []), 0.5)]),
     Jobs = counters:new(?BUSY, []),
     [spawn(fun() -> work(Jobs, I) end) ! job || I <- lists:seq(1, ?BUSY)],
-    Samples = sample(Server, End, []),
+    Samples = sample(Server, now_us() + Us, []),
     Counts = [counters:get(Jobs, I) || I <- lists:seq(1, ?BUSY)],
     io:format("unevenness=~.2f p50_us=~w p99_us=~w~n",
               [lists:max(Counts) / max(lists:min(Counts), 1), percentile(Samples, 0.5), percentile(Samples, 0.99)]),
@@ -62,10 +63,11 @@ serve() ->
     serve().
 
 sample(Server, End, Samples) ->
-    case now_us() of
-        Began when Began < End ->
-            timer:sleep(1),
-            Server ! {ping, self()},
-            receive pong -> sample(Server, End, [now_us() - Began | Samples]) end;
-        _ -> Samples
+    Began = now_us(),
+    timer:sleep(1),
+    Server ! {ping, self()},
+    Now = receive pong -> now_us() end,
+    case Now < End of
+        true -> sample(Server, End, [Now - Began | Samples]);
+        false -> [Now - Began | Samples]
     end.

@@ -1,5 +1,6 @@
 %% SPDX-License-Identifier: Apache-2.0
 %% The counterpart of bench/groups.c, on pg.  This node is the client, and starts the hub and its peers.
+%% They inherit their settings in ERL_FLAGS.
 -module(groups).
 -export([main/1, fill/3, join/1, broadcast/2]).
 
@@ -17,7 +18,7 @@ main(Arguments) ->
 ms() -> erlang:monotonic_time(microsecond) / 1000.
 
 start(Number, Users, Rooms) ->
-    Flags = ["+S", "2", "+sbwt", "none", "-connect_all", "false", "-start_epmd", "false", "-pa", filename:dirname(code:which(groups)),
+    Flags = ["-connect_all", "false", "-start_epmd", "false", "-pa", filename:dirname(code:which(groups)),
              "-setcookie", atom_to_list(erlang:get_cookie()), "-kernel", "inet_dist_use_interface", "{127,0,0,1}"],
     {ok, _, Node} = peer:start(#{name => peer:random_name(), host => "localhost", args => Flags}),
     ok = erpc:call(Node, groups, fill, [Number, Users, Rooms]),
@@ -36,8 +37,12 @@ user(Heard) ->
     receive _ -> atomics:add(Heard, 1, 1) end,
     user(Heard).
 
+%% A broadcast crosses each link once, and the clerk hands it to the users on its node.
 clerk(Heard) ->
-    receive From -> pg:get_members(<<"room-0">>), From ! {heard, atomics:get(Heard, 1)} end,
+    receive
+        {news, News} -> [Pid ! News || Pid <- pg:get_local_members(<<"all">>)];
+        From -> pg:get_members(<<"room-0">>), From ! {heard, atomics:get(Heard, 1)}
+    end,
     clerk(Heard).
 
 ask(Node) ->
@@ -70,7 +75,7 @@ sent() -> lists:sum([Bytes || {_, Port} <- erlang:system_info(dist_ctrl), {ok, [
 broadcast(Nodes, Users) ->
     {Began, Before, News} = {ms(), sent(), binary:copy(<<0>>, 500)},
     [begin
-         [Pid ! News || Pid <- pg:get_members(<<"all">>)],
+         [Clerk ! {news, News} || Clerk <- pg:get_members(clerks)],
          [until(fun() -> ask(Node) =:= Round * Users end) || Node <- Nodes]
      end || Round <- lists:seq(1, ?CASTS)],
     [(ms() - Began) / ?CASTS, (sent() - Before) / 1000 / ?CASTS].

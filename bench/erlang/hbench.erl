@@ -1,165 +1,146 @@
 %% SPDX-License-Identifier: Apache-2.0
-%% The same workloads as link.c on Erlang/OTP, for the same run.
-%%   server: erl ... -s hbench server
-%%   client: erl ... -s hbench client SERVER rpc|paced|cast|beside|connect SIZE SECONDS|COUNT
-%% and as mesh.c:
-%%           ... -s hbench client SERVER join|group COUNT SECONDS
-%% and those of local.c, in the client alone:
-%%           ... -s hbench client SERVER pingpong|ring|fanin|call|idle|cancel|demonitor N SECONDS
+%% The workloads of link.c, traffic.c, mesh.c and local.c on Erlang/OTP.  They use bare sends to pids, which is Erlang's fastest way.
+%%   erl ... -s hbench server
+%%   erl ... -s hbench client SERVER
+%% The client reads tuples for run/2 from its input, and prints a line of figures for each.  Both nodes end when their input does.
 -module(hbench).
--export([server/0, client/1, sink/0, members/1, seen/1, delivered/0, cpu_ns/0]).
+-export([server/0, client/1]).
+
+-define(WARMING_US, 30000).
+-define(BURST, 200).
 
 server() ->
     register(server, spawn(fun() -> server_loop(0) end)),
-    io:format("up~n").
+    io:format("hbench: up~n"),
+    io:get_line(""),
+    halt(0).
 
 server_loop(N) ->
     receive
         {data, _} -> server_loop(N + 1);
         {count, From} -> From ! {count, N}, server_loop(N);
-        reset -> server_loop(0);
-        {echo, From, X} -> From ! {echoed, X}, server_loop(N);
-        stop -> halt(0)
+        {echo, From, X} -> From ! {echoed, X}, server_loop(N)
     end.
 
-client([Server, What, Size, Arg]) ->
-    run(What, Server, number(Size), number(Arg)),
-    halt(0).
+client([Server]) ->
+    measure({rpc, 64, 0}, Server), % This loads the code that a connection needs.
+    io:format("hbench: up~n"),
+    client_loop(Server).
 
-number(A) -> {ok, [{_, _, N}], _} = erl_scan:string(atom_to_list(A)), N.
+client_loop(Server) ->
+    case io:read("") of
+        {ok, Work} -> io:format("hbench: ~s~n", [measure(Work, Server)]), client_loop(Server);
+        eof -> halt(0)
+    end.
+
+%% The processes of a measurement are linked, so that they all end with it.
+measure(Work, Server) ->
+    true = net_kernel:connect_node(Server),
+    {_, Monitor} = spawn_monitor(fun() -> exit({shutdown, iolist_to_binary(run(Work, Server))}) end),
+    receive
+        {'DOWN', Monitor, _, _, {shutdown, Figures}} -> Figures;
+        {'DOWN', Monitor, _, _, Why} -> io:format("~p has failed: ~P~n", [Work, Why, 20]), halt(1)
+    end.
 
 now_us() -> erlang:monotonic_time(microsecond).
 
-run(rpc, Server, Size, Seconds) ->
-    true = net_kernel:connect_node(Server),
-    X = binary:copy(<<0>>, Size),
-    Start = now_us() + 200000,
-    End = Start + round(Seconds * 1000000),
-    Samples = rpc_loop({server, Server}, X, Start, End, []),
-    Sorted = lists:sort(Samples),
-    N = length(Sorted),
-    io:format("p50_us=~.2f p99_us=~.2f calls_s=~.1f~n",
-              [lists:nth(N div 2 + 1, Sorted) / 1000,
-               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, N * 1.0e9 / lists:sum(Sorted)]);
-run(paced, Server, Rate, Seconds) ->
-    true = net_kernel:connect_node(Server),
-    Beats = open_port({spawn_executable, os:getenv("RAW")},
-                      [{args, ["beat", integer_to_list(Rate)]}, binary, in]),
-    X = binary:copy(<<0>>, 64),
-    Used = fun() -> cpu_ns() + erpc:call(Server, hbench, cpu_ns, []) end,
-    erlang:send_after(200, self(), stop),
-    paced_loop(Beats, {server, Server}, X, 0),
-    Before = Used(),
+in_seconds(Seconds) -> now_us() + round(Seconds * 1000000).
+
+bytes(Size) -> binary:copy(<<0>>, Size).
+
+sink(Node) -> spawn_link(Node, fun() -> server_loop(0) end).
+
+%% Runs Work(Index, End) in so many processes.  Returns the sum of their results for each second that they took.
+rate(Processes, Seconds, Work) ->
+    {Self, Start, End} = {self(), now_us(), in_seconds(Seconds)},
+    Pids = [spawn_link(fun() -> Self ! {done, Work(Index, End)} end) || Index <- lists:seq(1, Processes)],
+    Sum = lists:sum([receive {done, N} -> N end || _ <- Pids]),
+    Sum * 1.0e6 / (now_us() - Start).
+
+run({rpc, Size, Seconds}, Server) ->
+    time_calls(sink(Server), Size, Seconds);
+run({callers, Callers, Seconds}, Server) ->
+    To = sink(Server),
+    io_lib:format("calls_s=~.1f", [rate(Callers, Seconds, fun(_, End) -> call_loop(To, bytes(64), End, 1) end)]);
+run({paced, Rate, Seconds, Pacer}, Server) ->
+    Beats = open_port({spawn_executable, Pacer}, [{args, ["beat", integer_to_list(Rate)]}, binary, in]),
     erlang:send_after(round(Seconds * 1000), self(), stop),
-    N = paced_loop(Beats, {server, Server}, X, 0),
-    io:format("percent=~.1f calls_s=~w~n", [(Used() - Before) / Seconds / 1.0e7, round(N / Seconds)]);
-run(cast, Server, Size, Seconds) ->
-    true = net_kernel:connect_node(Server),
-    X = binary:copy(<<0>>, Size),
-    To = {server, Server},
-    To ! reset,
-    Start = now_us(),
-    Sent = cast_loop(To, {data, X}, Start + round(Seconds * 1000000), 0),
-    To ! {count, self()},
-    receive {count, Sent} -> ok after 60000 -> halt(1) end,
-    Took = now_us() - Start,
-    io:format("msgs_s=~w mb_s=~w~n",
-              [Sent * 1000000 div Took, Sent * Size div Took]);
-run(beside, Server, Size, Seconds) ->
-    true = net_kernel:connect_node(Server),
-    Sink = erpc:call(Server, hbench, sink, []),
-    X = binary:copy(<<0>>, 64),
-    Start = now_us() + 200000,
-    End = Start + round(Seconds * 1000000),
-    Bulk = binary:copy(<<0>>, Size),
-    Self = self(),
-    spawn(fun() -> Self ! {sent, cast_loop(Sink, {data, Bulk}, End, 0)} end),
-    Sorted = lists:sort(rpc_loop({server, Server}, X, Start, End, [])),
-    N = length(Sorted),
-    Sent = receive {sent, Casts} -> Casts end,
-    Sink ! {count, self()},
-    receive {count, Sent} -> ok after 60000 -> halt(1) end,
-    io:format("p50_us=~.2f p99_us=~.2f casts_s=~w~n",
-              [lists:nth(N div 2 + 1, Sorted) / 1000,
-               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, round(Sent / Seconds)]);
-run(join, Server, Count, _) ->
-    true = net_kernel:connect_node(Server),
-    {ok, _} = pg:start(pg),
-    %% The measurement of a group cast has left its members there.
-    ok = erpc:call(Server, hbench, members, [0]),
-    ok = erpc:call(Server, hbench, seen, [0]),
-    Pids = [spawn(fun() -> receive stop -> ok end end) || _ <- lists:seq(1, Count)],
-    Start = now_us(),
-    [ok = pg:join(members, P) || P <- Pids],
-    ok = erpc:call(Server, hbench, seen, [Count]),
-    io:format("seen_s=~.4f~n", [(now_us() - Start) / 1000000]);
-run(group, Server, Count, Seconds) ->
-    true = net_kernel:connect_node(Server),
-    {ok, _} = pg:start(pg),
-    ok = erpc:call(Server, hbench, members, [Count]),
-    ok = seen(Count),
-    Start = now_us(),
-    Sent = Count * group_loop({data, binary:copy(<<0>>, 64)}, Start + round(Seconds * 1000000), 0),
-    wait_delivered(Server, Sent),
-    io:format("deliveries_s=~w~n", [Sent * 1000000 div (now_us() - Start)]);
-run(connect, Server, _, Count) ->
-    Samples = [connect_once(Server) || _ <- lists:seq(1, Count)],
-    Sorted = lists:sort(Samples),
-    io:format("p50_us=~.2f~n", [lists:nth(Count div 2 + 1, Sorted) / 1000]);
-run(pingpong, _, _, Seconds) ->
-    io:format("round_ns=~.1f~n", [2 * ring(2, 1, Seconds)]);
-run(ring, _, Tokens, Seconds) ->
-    io:format("hop_ns=~.1f~n", [ring(1000, Tokens, Seconds)]);
-run(fanin, _, Senders, Seconds) ->
-    Sink = spawn(fun() -> server_loop(0) end),
-    Start = now_us(),
-    End = Start + round(Seconds * 1000000),
-    X = binary:copy(<<0>>, 64),
-    Self = self(),
-    [spawn(fun() -> Self ! {sent, cast_loop(Sink, {data, X}, End, 0)} end)
-     || _ <- lists:seq(1, Senders)],
-    Sent = lists:sum([receive {sent, N} -> N end || _ <- lists:seq(1, Senders)]),
-    Sink ! {count, self()},
-    receive {count, Sent} -> ok after 120000 -> halt(1) end,
-    io:format("msgs_s=~w~n", [Sent * 1000000 div (now_us() - Start)]);
-run(call, _, _, Seconds) ->
-    register(local, spawn(fun() -> server_loop(0) end)),
-    Start = now_us(),
-    Samples = rpc_loop(local, binary:copy(<<0>>, 64), Start,
-                       Start + round(Seconds * 1000000), []),
-    N = length(Samples),
-    io:format("p50_us=~.3f calls_s=~.1f~n",
-              [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, N / Seconds]);
-run(cancel, _, Count, _) ->
+    io_lib:format("calls_s=~.1f", [paced_loop(Beats, sink(Server), bytes(64), 0) / Seconds]);
+run({cast, Size, Seconds}, Server) ->
+    {To, X} = {sink(Server), bytes(Size)},
+    io_lib:format("msgs_s=~.1f", [rate(1, Seconds, fun(_, End) -> flood(To, X, End) end)]);
+run({traffic, Kind, Senders, Receivers, Seconds}, Server) ->
+    Pids = [spawn_link(Server, fun receiver/0) || _ <- lists:seq(1, Receivers)],
+    Send = fun(Index, End) -> sender(Index, Pids, payload(Kind), End, 0) end,
+    io_lib:format("msgs_s=~.1f", [rate(Senders, Seconds, Send)]);
+run({beside, Size, Seconds}, Server) ->
+    {Self, Echo, Sink} = {self(), sink(Server), sink(Server)},
+    Flood = fun(_, End) -> flood(Sink, bytes(Size), End + ?WARMING_US) end,
+    spawn_link(fun() -> Self ! {rate, rate(1, Seconds, Flood)} end),
+    Calls = time_calls(Echo, 64, Seconds),
+    receive {rate, Rate} -> io_lib:format("~s casts_s=~.1f", [Calls, Rate]) end;
+run({join, Count}, Server) ->
+    {Self, Scope} = {self(), new_scope()},
+    {ok, _} = pg:start_link(Scope),
+    spawn_link(Server, fun() -> {ok, _} = pg:start_link(Scope), Self ! up, seen(Scope, Count), Self ! seen, idle() end),
+    Pids = [spawn_link(fun idle/0) || _ <- lists:seq(1, Count)],
+    Start = receive up -> now_us() end,
+    [ok = pg:join(Scope, members, P) || P <- Pids],
+    receive seen -> io_lib:format("seen_s=~.4f", [(now_us() - Start) / 1000000]) end;
+run({group, Count, Seconds}, Server) ->
+    Relay = spawn_link(Server, fun() -> relay(Count) end),
+    0 = count(Relay),
+    io_lib:format("deliveries_s=~.1f", [Count * rate(1, Seconds, fun(_, End) -> group_loop(Relay, End, 0) end)]);
+run({connect, Count}, Server) ->
+    Sorted = lists:sort([connect_once(Server) || _ <- lists:seq(1, Count)]),
+    io_lib:format("p50_us=~.2f", [lists:nth(Count div 2 + 1, Sorted) / 1000]);
+run({pingpong, _, Seconds}, _) ->
+    io_lib:format("round_ns=~.1f", [2 * ring(2, 1, Seconds)]);
+run({ring, Tokens, Seconds}, _) ->
+    io_lib:format("hop_ns=~.1f", [ring(1000, Tokens, Seconds)]);
+run({fanin, Senders, Seconds}, _) ->
+    Sink = sink(node()),
+    io_lib:format("msgs_s=~.1f", [rate(Senders, Seconds, fun(_, End) -> burst_loop(Sink, End, 0) end)]);
+run({call, _, Seconds}, _) ->
+    time_calls(sink(node()), 64, Seconds);
+run({cancel, Count, _}, _) ->
     take_back(Count, fun() -> erlang:send_after(60000, self(), late) end,
               fun erlang:cancel_timer/1);
-run(demonitor, _, Count, _) ->
-    Target = spawn(fun() -> server_loop(0) end),
+run({demonitor, Count, _}, _) ->
+    Target = sink(node()),
     take_back(Count, fun() -> monitor(process, Target) end, fun erlang:demonitor/1);
-run(idle, _, Count, _) ->
-    Before = erlang:memory(processes),
+run({idle, Count, _}, _) ->
+    Before = erlang:memory(processes_used),
     Start = now_us(),
-    [spawn(fun() -> receive stop -> ok end end) || _ <- lists:seq(1, Count)],
+    Pids = [spawn(fun idle/0) || _ <- lists:seq(1, Count)], % Links would count as their memory.
     Took = now_us() - Start,
-    io:format("start_s=~.3f bytes_actor=~w~n",
-              [Took / 1000000, (erlang:memory(processes) - Before) div Count]).
+    Bytes = erlang:memory(processes_used) - Before,
+    [exit(P, kill) || P <- Pids],
+    false = lists:any(fun is_process_alive/1, Pids),
+    io_lib:format("start_s=~.3f bytes_actor=~w", [Took / 1000000, Bytes div Count]).
+
+idle() -> receive stop -> ok end.
+
+count(Sink) ->
+    Sink ! {count, self()},
+    receive {count, N} -> N end.
 
 take_back(Count, Make, Undo) ->
     Made = list_to_tuple([Make() || _ <- lists:seq(1, Count)]),
     Mixed = [element(I * 7919 rem Count + 1, Made) || I <- lists:seq(1, Count)],
     Start = now_us(),
     lists:foreach(Undo, Mixed),
-    io:format("each_ns=~w~n", [(now_us() - Start) * 1000 div Count]).
+    io_lib:format("each_ns=~w", [(now_us() - Start) * 1000 div Count]).
 
 %% Nanoseconds a hop; each token carries 64 bytes and its number.
 ring(Size, Tokens, Seconds) ->
     Self = self(),
-    End = now_us() + round(Seconds * 1000000),
-    First = spawn(fun() -> receive {next, P} -> ring_first(P, Self, End, 1) end end),
-    Last = lists:foldl(fun(_, Next) -> spawn(fun() -> ring_loop(Next) end) end,
+    End = in_seconds(Seconds),
+    First = spawn_link(fun() -> receive {next, P} -> ring_first(P, Self, End, 1) end end),
+    Last = lists:foldl(fun(_, Next) -> spawn_link(fun() -> ring_loop(Next) end) end,
                        First, lists:seq(2, Size)),
     First ! {next, Last},
-    X = binary:copy(<<0>>, 64),
+    X = bytes(64),
     Start = erlang:monotonic_time(nanosecond),
     [First ! {token, 0, X} || _ <- lists:seq(1, Tokens)],
     Hops = lists:sum([receive {hops, N} -> N end || _ <- lists:seq(1, Tokens)]),
@@ -185,21 +166,33 @@ paced_loop(Beats, To, X, N) ->
         stop -> N
     end.
 
-%% The processor time of this node, of user and system, by its threads.
-cpu_ns() ->
-    lists:sum([binary_to_integer(hd(binary:split(Text, <<" ">>)))
-               || File <- filelib:wildcard("/proc/self/task/*/schedstat"),
-                  {ok, Text} <- [file:read_file(File)]]).
+call_loop(To, X, End, N) ->
+    To ! {echo, self(), X},
+    receive {echoed, X} -> ok end,
+    case now_us() >= End of true -> N; false -> call_loop(To, X, End, N + 1) end.
 
-rpc_loop(To, X, Start, End, Acc) ->
+time_calls(To, Size, Seconds) ->
+    X = bytes(Size),
+    call_loop(To, X, now_us() + ?WARMING_US, 1),
+    Sorted = lists:sort(rpc_loop(To, X, in_seconds(Seconds), [])),
+    N = length(Sorted),
+    io_lib:format("p50_us=~.3f p99_us=~.3f calls_s=~.1f",
+                  [lists:nth(N div 2 + 1, Sorted) / 1000,
+                   lists:nth(N * 99 div 100 + 1, Sorted) / 1000, N * 1.0e9 / lists:sum(Sorted)]).
+
+rpc_loop(To, X, End, Acc) ->
     T0 = erlang:monotonic_time(nanosecond),
     To ! {echo, self(), X},
-    receive {echoed, X} -> ok after 5000 -> halt(1) end,
+    receive {echoed, X} -> ok end,
     T1 = erlang:monotonic_time(nanosecond),
     if T1 div 1000 >= End -> [T1 - T0 | Acc];
-       T0 div 1000 >= Start -> rpc_loop(To, X, Start, End, [T1 - T0 | Acc]);
-       true -> rpc_loop(To, X, Start, End, Acc)
+       true -> rpc_loop(To, X, End, [T1 - T0 | Acc])
     end.
+
+%% Returns the number of casts, once the sink has counted as many.
+flood(Sink, X, End) ->
+    Sent = cast_loop(Sink, {data, X}, End, 0),
+    Sent = count(Sink).
 
 cast_loop(To, M, End, N) ->
     K = min(100, 1 + 8000000 div erlang:external_size(M)),
@@ -212,51 +205,74 @@ cast_loop(To, M, End, N) ->
 cast_some(_, _, 0) -> ok;
 cast_some(To, M, K) -> To ! M, cast_some(To, M, K - 1).
 
+%% Nothing slows a local sender down, and a mailbox with millions of messages is slow.  So the sender waits after each burst.
+burst_loop(Sink, End, Before) ->
+    cast_some(Sink, {data, bytes(64)}, ?BURST),
+    Sent = Before + ?BURST,
+    true = count(Sink) >= Sent,
+    case now_us() >= End of true -> Sent; false -> burst_loop(Sink, End, Sent) end.
+
+%% traffic.c takes 16 of its 64 bytes for the sender and the number.
+payload(bytes) -> bytes(48);
+payload(typed) -> {<<"purser@example.org">>, lists:duplicate(5, {<<"BISCUIT-042">>, 12, 2.45}), <<"Deliver it before we sail.">>}.
+
+sender(Index, Pids, X, End, Number) ->
+    send_to_each(Pids, {Index, Number, X}),
+    case Number rem 16 =:= 0 andalso now_us() >= End of
+        false -> sender(Index, Pids, X, End, Number + 1);
+        true ->
+            send_to_each(Pids, {Index, self()}),
+            lists:sum([receive {last, Last} -> Number = Last, Last + 1 end || _ <- Pids])
+    end.
+
+send_to_each([], _) -> ok;
+send_to_each([Pid | Pids], M) -> Pid ! M, send_to_each(Pids, M).
+
+%% The process dictionary has the last number of each sender.
+receiver() ->
+    receive
+        {Index, 0, _} -> undefined = put(Index, 0);
+        {Index, Number, _} -> Number = put(Index, Number) + 1;
+        {Index, From} -> From ! {last, get(Index)}
+    end,
+    receiver().
+
 connect_once(Server) ->
+    monitor_node(Server, true),
+    true = erlang:disconnect_node(Server),
+    receive {nodedown, Server} -> timer:sleep(5) end,
     T0 = erlang:monotonic_time(nanosecond),
     true = net_kernel:connect_node(Server),
-    {server, Server} ! {count, self()},
-    receive {count, _} -> ok end,
-    T1 = erlang:monotonic_time(nanosecond),
-    true = erlang:disconnect_node(Server),
-    wait_down(Server),
-    T1 - T0.
+    count({server, Server}),
+    erlang:monotonic_time(nanosecond) - T0.
 
-wait_down(Server) ->
-    case lists:member(Server, nodes()) of
-        true -> erlang:yield(), wait_down(Server);
-        false -> timer:sleep(5)
-    end.
+new_scope() -> list_to_atom("scope" ++ os:getpid() ++ integer_to_list(erlang:unique_integer())).
 
-%% What the server node does for beside, join and group.
-sink() -> spawn(fun() -> server_loop(0) end).
-
-members(Count) ->
-    pg:start(pg),
-    [exit(P, kill) || P <- pg:get_members(members)],
-    Counter = counters:new(1, []),
-    persistent_term:put(delivered, Counter),
-    Pids = [spawn(fun() -> member(Counter) end) || _ <- lists:seq(1, Count)],
-    [ok = pg:join(members, P) || P <- Pids],
-    ok.
-
-member(Counter) ->
-    receive {data, _} -> counters:add(Counter, 1, 1), member(Counter) end.
-
-seen(Count) ->
-    case length(pg:get_members(members)) of
+seen(Scope, Count) ->
+    case length(pg:get_members(Scope, members)) of
         Count -> ok;
-        _ -> timer:sleep(1), seen(Count)
+        _ -> timer:sleep(1), seen(Scope, Count)
     end.
 
-delivered() -> counters:get(persistent_term:get(delivered), 1).
+%% A broadcast crosses the link once, and this process hands it to the members on its node.
+relay(Count) ->
+    Scope = new_scope(),
+    {ok, _} = pg:start_link(Scope),
+    ok = pg:join(Scope, members, [sink(node()) || _ <- lists:seq(1, Count)]),
+    relay_loop(Scope).
 
-group_loop(M, End, N) ->
-    [P ! M || P <- pg:get_members(members)],
-    case now_us() >= End of true -> N + 1; false -> group_loop(M, End, N + 1) end.
+relay_loop(Scope) ->
+    Members = pg:get_local_members(Scope, members),
+    receive
+        {data, _} = M -> send_to_each(Members, M);
+        {count, From} ->
+            send_to_each(Members, {count, self()}),
+            From ! {count, lists:min([receive {count, N} -> N end || _ <- Members])}
+    end,
+    relay_loop(Scope).
 
-wait_delivered(Server, Sent) ->
-    case erpc:call(Server, hbench, delivered, []) of
-        Sent -> ok;
-        _ -> timer:sleep(1), wait_delivered(Server, Sent)
-    end.
+group_loop(Relay, End, Before) ->
+    cast_some(Relay, {data, bytes(64)}, ?BURST),
+    Sent = Before + ?BURST,
+    Sent = count(Relay),
+    case now_us() >= End of true -> Sent; false -> group_loop(Relay, End, Sent) end.
