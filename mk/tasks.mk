@@ -76,22 +76,10 @@ bench-compare: ## releasing: report each row of the benchmarks beside the last t
 	$(BUILD_GOALS) all python $(PLUGINS) $(BENCH_BINS) $(TOOLS)
 	$(Q)bench/compare --build $(BUILD)
 
-bench: ## releasing: measure, beside the raw ceiling of the same run
-	$(BUILD_GOALS) tests $(BENCH_BINS)
-	$(Q)bash -o pipefail -c 'bench/run --build $(BUILD) | tee $(BUILD)/bench/results'
+bench: ## releasing: measure the published figures, beside other systems; ROUNDS=9 gives steadier ones
+	$(BUILD_GOALS) all $(BENCH_BINS) $(TOOLS)
+	$(Q)bash -o pipefail -c 'bench/run-published --build $(BUILD) $(if $(ROUNDS),--rounds $(ROUNDS)) | tee $(BUILD)/bench/results'
 	$(Q)bench/plot $(BUILD)/bench <$(BUILD)/bench/results
-	$(Q)$(BUILD)/bench/attach 20
-	$(Q)bench/run-crowd --build $(BUILD)
-	$(Q)bench/run-groups --build $(BUILD)
-	$(Q)bench/run-distance --build $(BUILD)
-	$(Q)bench/run-kv --build $(BUILD) --cookie
-	$(Q)bench/run-entities --build $(BUILD)
-	$(Q)bench/run-servers --build $(BUILD)
-	$(Q)bench/run-erlang --build $(BUILD)
-	$(Q)bench/run-overload --build $(BUILD)
-	$(Q)bench/run-shapes --build $(BUILD)
-	$(Q)bench/run-subprocess --build $(BUILD)
-	$(Q)bench/run-grpc --build $(BUILD)
 
 format: ## building: rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
