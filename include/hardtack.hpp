@@ -71,8 +71,9 @@ inline void check(ht_err err, const char *reason = "")
  * Owns the answer to one call.  A method may answer at once, or move the reply
  * into its object and answer in a later callback.  Only the actor that has
  * received the call may use it.  If that actor destroys it without an answer,
- * the caller gets HT_EFAILED instead of waiting for its timeout.  For a cast,
- * and after the answer, the functions that answer do nothing.
+ * the caller gets HT_EFAILED instead of waiting for its timeout.  After the
+ * answer, the functions that answer do nothing.  For a cast, only fail() has an
+ * effect, which is that of ht_fail().
  */
 template <class Out> class reply
 {
@@ -99,7 +100,7 @@ template <class Out> class reply
      * answer, and the caller gets it. */
     ~reply()
     {
-        if (call_ != nullptr && std::uncaught_exceptions() == 0 &&
+        if (*this && std::uncaught_exceptions() == 0 &&
             owner_ == ht_current() && ht_state(owner_) != nullptr) {
             ht_fail(call_, HT_EFAILED, "the method has dropped its reply");
         }
@@ -147,13 +148,13 @@ template <class Out> class reply
     /** Returns whether a call still has to be answered. */
     explicit operator bool() const noexcept
     {
-        return call_ != nullptr;
+        return call().id != 0;
     }
 
   private:
     void *take()
     {
-        if (call_ != nullptr && owner_ != ht_current()) {
+        if (*this && owner_ != ht_current()) {
             throw error(HT_EINVAL, "only the actor that was called can answer");
         }
         return release();

@@ -16,6 +16,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "actor/remote/erlang.h"
+#include "actor/run/layer.h"
 #include "actor/run/wait.h"
 #include "actor/runtime.h"
 #include "actor/state/thread.h"
@@ -35,20 +36,32 @@ static void *call_token(ht_call call)
     return (void *)(uintptr_t)call.id;
 }
 
+/* Returns the closure_data of the cast that self is serving.  Programs pass
+ * NULL for an absent waiter, so a cast whose failure has an effect needs a
+ * number of its own.  Its lower half is 0, which that of a call never is. */
+static void *cast_token(const ht_actor *self, const ht_msg *served)
+{
+    if (!hti_layer_is_awaited_cast(served)) {
+        return NULL;
+    }
+    return (void *)(uintptr_t)((hti_layer_tag_of(self) << 1 | 1) << 32);
+}
+
 ht_call ht_service_call(void *token)
 {
-    ht_call call = {(uint64_t)(uintptr_t)token};
+    uint64_t id = (uintptr_t)token;
 
-    return call;
+    return (ht_call){(uint32_t)id != 0 ? id : 0};
 }
 
 /* Returns the actor that may answer the call on this thread, or NULL. */
-static ht_actor *answering_actor(const void *token)
+static ht_actor *answering_actor(void *token)
 {
     ht_actor *self = ht_current();
     char name[256];
 
-    if (self == NULL && token != NULL && hti_thread.job_for != NULL) {
+    if (self == NULL && ht_service_call(token).id != 0 &&
+        hti_thread.job_for != NULL) {
         (void)hti_sched_running(name, sizeof(name));
         ht_log_mistake_once(hti_thread.job_for->node, "ht_block",
                             "the reply from a job of the actor %s is dropped; "
@@ -58,14 +71,26 @@ static ht_actor *answering_actor(const void *token)
     return self;
 }
 
+/* In C++ programs that were compiled for release 0.6.0 or earlier, ht::reply
+ * takes any token for that of a call, and fails it in its destructor. */
+static bool is_dropped_reply(const char *reason)
+{
+    return reason != NULL &&
+           strcmp(reason, "the method has dropped its reply") == 0;
+}
+
 void ht_fail(void *token, ht_err code, const char *reason)
 {
     ht_actor *self = answering_actor(token);
 
-    if (token == NULL) {
-        ht_cast_fail(self, code, reason, NULL);
-    } else if (self != NULL) {
+    if (self == NULL) {
+        return;
+    }
+    if (ht_service_call(token).id != 0) {
         ht_reply_error(self, ht_service_call(token), code, reason);
+    } else if (token == cast_token(self, *hti_actor_served(self)) &&
+               !is_dropped_reply(reason)) {
+        ht_cast_fail(self, code, reason, NULL);
     }
 }
 
@@ -90,7 +115,7 @@ void hti_service_answer(const ProtobufCMessage *message, void *token)
     ht_actor *self = answering_actor(token);
     struct hti_packed packed;
 
-    if (self == NULL || token == NULL) {
+    if (self == NULL || ht_service_call(token).id == 0) {
         return;
     }
     if (message == NULL) {
@@ -246,7 +271,8 @@ static void invoke(const ProtobufCService *service,
                    const ht_msg *msg,
                    ht_call call)
 {
-    const ht_msg **served = hti_actor_served(ht_current());
+    ht_actor *self = ht_current();
+    const ht_msg **served = hti_actor_served(self);
     const ht_msg *outer = *served;
 
     *served = msg;
@@ -254,7 +280,8 @@ static void invoke(const ProtobufCService *service,
      * const. */
     service->invoke((ProtobufCService *)(uintptr_t)service,
                     (unsigned)(method - service->descriptor->methods), input,
-                    hti_service_answer, call_token(call));
+                    hti_service_answer,
+                    call.id != 0 ? call_token(call) : cast_token(self, msg));
     *served = outer;
 }
 

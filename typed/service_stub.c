@@ -183,8 +183,9 @@ static bool is_forwarded_cast(const struct request *r)
 {
     const struct pending *p = &r->pending;
 
-    return p->closure == hti_service_answer && p->closure_data == NULL &&
-           ht_current() != NULL && ht_actor_node(ht_current()) == p->node;
+    return p->closure == hti_service_answer &&
+           ht_service_call(p->closure_data).id == 0 && ht_current() != NULL &&
+           ht_actor_node(ht_current()) == p->node;
 }
 
 static void cast(const struct request *r)

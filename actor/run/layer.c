@@ -2,6 +2,8 @@
 /* layer.c - implements layers (hardtack/layer.h), which are hooks with which a
  * library intercepts the callbacks and replies of an actor.  The library
  * libhardtack-entity is built on them. */
+#include "actor/run/layer.h"
+
 #include <stdlib.h>
 
 #include "actor/call/cancel.h"
@@ -139,10 +141,24 @@ static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
 /* A message of ht_layer_handle(), while its handler runs. */
 struct delivery {
     ht_msg msg;
-    bool is_cast;
+    bool is_cast, is_awaited;
     ht_err err;   /* of ht_cast_fail() */
     char *reason; /* of that error; it is allocated, or NULL */
 };
+
+static struct delivery *delivery_of(const ht_msg *msg)
+{
+    return msg != NULL && msg->item.kind == HTI_ITEM_LETTER
+               ? (struct delivery *)(uintptr_t)msg
+               : NULL;
+}
+
+bool hti_layer_is_awaited_cast(const ht_msg *msg)
+{
+    const struct delivery *d = delivery_of(msg);
+
+    return d != NULL && d->is_cast && d->is_awaited;
+}
 
 /* A layer would take HT_ECANCELLED and the errors of a caller's side for signs
  * that the handler has not run to its end. */
@@ -165,9 +181,7 @@ void ht_cast_fail(ht_actor *self,
                   const char *log_id)
 {
     const ht_msg *msg = hti_is_current(self) ? self->served : NULL;
-    struct delivery *d = msg != NULL && msg->item.kind == HTI_ITEM_LETTER
-                             ? (struct delivery *)(uintptr_t)msg
-                             : NULL;
+    struct delivery *d = delivery_of(msg);
 
     if (msg == NULL || msg->call != NULL || (d != NULL && !d->is_cast)) {
         return;
@@ -197,7 +211,8 @@ static void answer_at_once(ht_actor *self, const struct delivery *d, ht_err err)
 static ht_err deliver(ht_actor *self,
                       const ht_layer_msg *msg,
                       struct hti_msg_call *queued,
-                      ht_bytes user)
+                      ht_bytes user,
+                      bool is_awaited)
 {
     struct delivery d = {
         .msg = {.item = {.pid = msg->tag,
@@ -207,7 +222,8 @@ static ht_err deliver(ht_actor *self,
                 .variant = msg->variant,
                 .args = msg->args,
                 .metadata = user},
-        .is_cast = msg->cast};
+        .is_cast = msg->cast,
+        .is_awaited = is_awaited};
     ht_call call = {0};
     ht_err err;
 
@@ -270,7 +286,7 @@ ht_err ht_layer_handle_queued(ht_actor *self,
     hti_thread.user = (ht_bytes){0};
     queued.origin.restriction = hti_thread.restriction & HTI_RESTRICTION_MASK;
     hti_thread.restriction = 0;
-    err = deliver(self, msg, &queued, user);
+    err = deliver(self, msg, &queued, user, deadline_ms != 0);
     if (!hti_is_vouching(user)) {
         free((void *)(uintptr_t)user.data);
     }

@@ -99,6 +99,9 @@ HT_API HT_MUSTUSE ht_err ht_layer_handle(ht_actor *self,
  * If the deadline has passed or the call is refused, the handler does not run,
  * and ht_layer.answered gets HT_EBUSY.  Actors whose labels are equal up to the
  * first '/' share their evidence of overload.
+ *
+ * If somebody waits for the result of a cast, give it a deadline, which may be
+ * UINT64_MAX.  Then ht_fail(NULL, ...) does not fail it.
  */
 HT_API HT_MUSTUSE ht_err ht_layer_handle_queued(ht_actor *self,
                                                 const ht_layer_msg *msg,

@@ -66,9 +66,9 @@ HT_API ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call);
  * ht_reply_error() does.  For `call`, pass the closure_data argument that the
  * method has received.  Does nothing for a call that was already answered.
  *
- * In a method that returns hardtack.None, `call` is NULL, and stands for the
- * message until the method returns.  The error of a cast is logged, and a post
- * to an entity is repeated.
+ * In a method that returns hardtack.None, `call` stands for the message until
+ * the method returns.  The error of a cast is logged, and a post to an entity
+ * is repeated.  Only a cast has NULL as its `call`, so NULL fails no post.
  */
 HT_API void ht_fail(void *call, ht_err code, const char *reason);
 /**

@@ -9,6 +9,7 @@ enum { COUNT = 1, COUNT_BY_POINTER, CUT_TITLE, POST, FORGET_REPLY, POLL };
 
 static unsigned failures; /* how often Add is still to fail */
 static bool changes_at_end;
+static void *earlier_call; /* of the latest Add */
 
 static Careless__State *change(void)
 {
@@ -25,7 +26,16 @@ static void careless_add(Careless__Careless_Service *service,
     if (failures > 0) {
         failures--;
         ht_fail(call, HT_ECANCELLED, "no ink");
+    } else {
+        /* None of these fails the present message.  The last one is what
+         * ht::reply does in a program that was compiled for release 0.6.0. */
+        ht_fail(NULL, HT_EFAILED, "an absent waiter");
+        ht_fail(earlier_call, HT_EFAILED, "an earlier message");
+        reply(NULL, call);
+        ht_fail(call, HT_EFAILED, "the method has dropped its reply");
     }
+    assert_int_equal(ht_service_call(call).id, 0);
+    earlier_call = call;
 }
 
 static void careless_act(Careless__Careless_Service *service,
@@ -80,6 +90,7 @@ static void start_watching(const char *id)
                                          .service = &service.base};
 
     failures = 0;
+    earlier_call = NULL;
     changes_at_end = false;
     prepare(1);
     world.type.actor.behavior = &behavior;
@@ -108,6 +119,19 @@ TEST(test_a_failed_post_without_an_answer_is_repeated)
     assert_int_equal(count_of(0, B), 1);
 }
 
+TEST(test_an_error_for_an_absent_waiter_fails_no_post_and_no_call)
+{
+    start_watching("HT-ENTITY-POST-FAILED");
+    CHECK_OK(CALL(0, DEED(.entry = POST), A));
+    CHECK_OK(CALL(0, DEED(.entry = POST), A));
+    world_run(3000);
+    assert_int_equal(watched.lines, 0);
+    assert_int_equal(count_of(0, B), 2);
+    CHECK_OK(CALL(0, READ, B, .method = "Add"));
+    failures = 1;
+    CHECK_ERR(CALL(0, READ, B, .method = "Add"), HT_EFAILED);
+}
+
 TEST(test_a_failed_cast_is_logged_and_keeps_its_change)
 {
     start_watching("HT-ENTITY-CAST-FAILED");
@@ -118,6 +142,7 @@ TEST(test_a_failed_cast_is_logged_and_keeps_its_change)
     world_run(5000);
     check_one_line("entity=diary/a method=Add err=HT_EFAILED text=\"no ink\"");
     assert_int_equal(count_of(0, A), 50);
+    assert_null(earlier_call);
 }
 
 TEST(test_a_change_through_a_kept_pointer_warns_once)

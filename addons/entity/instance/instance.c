@@ -531,7 +531,9 @@ static ht_err handle(ht_actor *self,
                         .cast = letter->call.cast,
                         .timeout_ms = letter->call.timeout_ms,
                         .grace_ms = letter->call.grace_ms},
-        hte_letter_deadline(letter), letter->call.shed_ms);
+        (letter->number & HTE_TAG_POST) != 0 ? UINT64_MAX
+                                             : hte_letter_deadline(letter),
+        letter->call.shed_ms);
     instance->from_manager =
         false; /* a cancelled call has not reached on_message() */
     return err;
