@@ -203,6 +203,8 @@ ht_err hti_stop_drain(struct hti_server *server,
     s.flush.silence_ms = MIN(HTI_FLUSH_SILENCE_MS, plan->finish_ms / 2);
     if (is_first) {
         hand_over(&s, plan);
+    } else if (plan->drain_parts != NULL) {
+        plan->drain_parts(plan->arg); /* ht_node_drain() knows no parts. */
     }
     until_ms = MIN(end_ms, ht_now_ms(node) + plan->finish_ms);
     hti_server_stop_listening(server);

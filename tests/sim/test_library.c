@@ -232,6 +232,15 @@ TEST(test_three_ways_to_end)
     CHECK(drained == 1 && running == 1 && is_down(100, HT_EXIT_SHUTDOWN));
 }
 
+TEST(test_parts_are_drained_after_a_drain_of_the_node)
+{
+    drained = 0;
+    BEGIN(.parts = parts, .settings = "[limits]\ndrain = 5s\n");
+    CHECK_OK(ht_node_drain(NODE(0), 0));
+    ht_sim_stop(sim, 0);
+    assert_int_equal(drained, 1);
+}
+
 TEST(test_a_start_fails)
 {
     ht_sim *other;
