@@ -44,6 +44,9 @@ unsigned hti_slot_work(const ht_actor *a)
     if (a->answers_open != 0 && (marks & HTI_DRAIN_BACKGROUND) == 0) {
         work |= is_abandoned ? HTI_WORK_ABANDONED : HTI_WORK_CALLS;
     }
+    if ((marks & HTI_DRAIN_BRIEF) != 0) {
+        work |= HTI_WORK_BRIEF;
+    }
     return work | (a->errands != 0 ? HTI_WORK_ERRANDS : 0);
 }
 
@@ -58,6 +61,13 @@ void ht_set_background(ht_actor *self, bool on)
 {
     if (hti_is_current(self)) {
         hti_slot_mark(self, HTI_DRAIN_BACKGROUND, on);
+    }
+}
+
+void ht_set_brief_work(ht_actor *self, bool on)
+{
+    if (hti_is_current(self)) {
+        hti_slot_mark(self, HTI_DRAIN_BRIEF, on);
     }
 }
 
@@ -76,18 +86,23 @@ static bool may_call_for_work(const ht_actor *a)
            hti_pid_process(a->pid) != hti_pid_process(a->node->first_index);
 }
 
-bool ht_is_background_caller(ht_node *node, ht_ref actor)
+ht_drain_wait ht_drain_wait_for(ht_node *node, ht_ref actor)
 {
     ht_actor *a = node != NULL && hti_is_local(node, actor)
                       ? hti_actor_lock(node, actor.pid)
                       : NULL;
-    bool is =
-        a != NULL && (a->urgent || (node->refusing && !may_call_for_work(a)));
+    ht_drain_wait wait = HT_DRAIN_WAIT_FULL;
 
-    if (a != NULL) {
-        hti_actor_unlock(a);
+    if (a == NULL) {
+        return wait;
     }
-    return is;
+    if (a->urgent) {
+        wait = HT_DRAIN_WAIT_NONE;
+    } else if (node->refusing && !may_call_for_work(a)) {
+        wait = HT_DRAIN_WAIT_BRIEF;
+    }
+    hti_actor_unlock(a);
+    return wait;
 }
 
 /* ---- all actors --------------------------------------------------------- */

@@ -18,6 +18,8 @@
 #define HTI_WORK_ANY (HTI_WORK_DUE | HTI_WORK_ABANDONED | HTI_WORK_ERRANDS)
 /* With this bit, the actors of ht_drain_last() count too. */
 #define HTI_WORK_OF_LAST 16u
+/* With this bit, the work of ht_set_brief_work() counts too. */
+#define HTI_WORK_BRIEF 32u
 
 /* Returns the kinds of work that a slot has. */
 unsigned hti_slot_work(const ht_actor *actor);

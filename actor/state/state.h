@@ -287,11 +287,12 @@ enum hti_role {
 #define HTI_CONTROL_NO_CALLS 2048u
 
 /* The marks by which a node's drain judges an actor: see run/work.h. */
-#define HTI_DRAIN_BACKGROUND 1u  /* see ht_set_background() */
-#define HTI_DRAIN_LAST       2u  /* see ht_drain_last() */
-#define HTI_DRAIN_AWAITED    4u  /* It has work for as long as it lives. */
-#define HTI_DRAIN_POOL       8u  /* It is a worker pool. */
-#define HTI_DRAIN_RETIRES    16u /* see supervise/retire.c */
+#define HTI_DRAIN_BACKGROUND 1u   /* see ht_set_background() */
+#define HTI_DRAIN_LAST       2u   /* see ht_drain_last() */
+#define HTI_DRAIN_AWAITED    4u   /* It has work for as long as it lives. */
+#define HTI_DRAIN_POOL       8u   /* It is a worker pool. */
+#define HTI_DRAIN_RETIRES    16u  /* see supervise/retire.c */
+#define HTI_DRAIN_BRIEF      128u /* see ht_set_brief_work() */
 /* These two are the results of its latest sweep (call/call.h). */
 #define HTI_DRAIN_ABANDONED 32u /* Nobody needs any of its open calls. */
 #define HTI_DRAIN_EARLY     64u /* A call of HTI_SWEEP_NOTE is still needed. */

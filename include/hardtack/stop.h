@@ -63,11 +63,21 @@ HT_API ht_err ht_stop_await(ht_node *node,
  * self.  It is for long polls, and for requests that their callers repeat
  * elsewhere. */
 HT_API void ht_set_background(ht_actor *self, bool on);
-/** Returns whether a drain need not wait for a new call from this local actor,
- * because such calls may never cease.  That holds for Hardtack's own actors
- * that keep the node running.  Once the node waits for its work, it also holds
- * for an actor that has only calls with a callback from init or timers. */
-HT_API bool ht_is_background_caller(ht_node *node, ht_ref actor);
+/** While this is on, a drain waits for self for up to a second after the node's
+ * other work is done.  It is for work that may or may not cease. */
+HT_API void ht_set_brief_work(ht_actor *self, bool on);
+
+/** How long a drain should wait for a call. */
+typedef enum ht_drain_wait {
+    /* The caller is one of Hardtack's own actors, whose calls never cease. */
+    HT_DRAIN_WAIT_NONE,
+    /* The node is draining, and no message's handler has begun the call. */
+    HT_DRAIN_WAIT_BRIEF,
+    HT_DRAIN_WAIT_FULL
+} ht_drain_wait;
+
+/** Returns how long a drain should wait for a new call from a local actor. */
+HT_API ht_drain_wait ht_drain_wait_for(ht_node *node, ht_ref actor);
 /** Marks a local actor that serves the node's other work.  A drain waits for it
  * only briefly before HT_STOP_RETIRE, since other nodes may keep it busy. */
 HT_API void ht_drain_last(ht_node *node, ht_ref actor);

@@ -320,7 +320,7 @@ static ht_err start_writes(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-TEST(test_endless_writes_from_init_add_no_wait)
+TEST(test_endless_writes_from_init_add_less_than_a_second)
 {
     static const ht_behavior writer = {.init = start_writes};
 
@@ -328,8 +328,35 @@ TEST(test_endless_writes_from_init_add_no_wait)
     node = ht_sim_node(sim, 1);
     (void)spawn(&writer);
     ht_sim_run(sim, 100);
-    CHECK(drain_ms(node, 0) < QUICK_MS);
+    CHECK(drain_ms(node, 0) < 1000);
     assert_int_equal(finished, 0);
+}
+
+static void write_for_a_while(ht_actor *self, void *arg)
+{
+    writes_until_ms = ht_sim_now_ms(sim) + 400;
+    write_on(self, HT_OK, 0, arg);
+}
+
+static ht_err write_after_work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_reply reply;
+
+    (void)msg, (void)call;
+    CHECK_OK(
+        ht_ask_wait(node, &(ht_dest){.name = "slow"}, "Soon", NULL, 0, &reply));
+    ht_reply_fini(&reply);
+    return ht_run_in(node, ht_self(self), write_for_a_while, NULL, NULL);
+}
+
+TEST(test_a_few_writes_that_no_handler_has_begun_are_finished)
+{
+    static const ht_behavior writer = {.handle = write_after_work};
+
+    node = ht_sim_node(sim, 1);
+    CHECK_OK(ht_cast(node, spawn(&writer), "Work", NULL, 0));
+    (void)drain_ms(node, 0);
+    assert_int_equal(finished, 2); /* the call and the writes */
 }
 
 static ht_err write_for_message(ht_actor *self, const ht_msg *msg, ht_call call)

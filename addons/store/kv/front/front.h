@@ -21,6 +21,7 @@
 #ifndef HTI_KV_FRONT_FRONT_H
 #define HTI_KV_FRONT_FRONT_H
 
+#include <hardtack/stop.h>
 #include <stdatomic.h>
 #include <sys/queue.h>
 
@@ -91,7 +92,7 @@ struct hts_kv_front {
     size_t pending_bytes;
     struct hts_kv_slots slots; /* the free ones */
     uint32_t slots_count;
-    size_t awaited; /* the pending calls with is_awaited */
+    size_t awaited, briefly_awaited; /* the pending calls, by drain_wait */
     _Atomic uint64_t waiting, forwarded,
         refused;             /* waiting: number of pending calls */
     _Atomic uint64_t in_use; /* it has a member, or has met the store */
@@ -148,11 +149,11 @@ struct hts_kv_pending_call {
     struct hts_kv_slot *slot; /* NULL: no request id of our own */
     uint8_t *bytes; /* the room, and then a Command or an Ask of len bytes */
     size_t len;
-    bool is_awaited; /* A drain of the node waits for it. */
-    bool writes;     /* a Command */
-    bool again;      /* it may be repeated */
-    bool anywhere;   /* any member may answer, not only the leader */
-    bool follows; /* it waits for changes, which need a member with a leader */
+    ht_drain_wait drain_wait;
+    bool writes;   /* a Command */
+    bool again;    /* it may be repeated */
+    bool anywhere; /* any member may answer, not only the leader */
+    bool follows;  /* it waits for changes, which need a member with a leader */
     uint32_t more_ms; /* additional time that the member may take */
     uint64_t deadline_ms;
     /* The caller's deadline.  No attempt begins after it, because a late write

@@ -191,19 +191,20 @@ static bool tell_fault(struct hts_kv_front *front, ht_call call)
 
 /* A drain waits for the program's requests.  Watches and Hardtack's own
  * requests never cease, and neither do those that other nodes send to a
- * member.  The requests of timers may not cease either, so they count only
- * if they came before the drain.  Once a member stops, any new request counts
- * only as the work of its caller. */
-static bool is_awaited(const struct hts_kv_front *front,
-                       const struct method *method,
-                       ht_ref from)
+ * member.  Once a member stops, any new request counts only as the work of its
+ * caller. */
+static ht_drain_wait drain_wait_for(const struct hts_kv_front *front,
+                                    const struct method *method,
+                                    ht_ref from)
 {
     bool is_remote = from.node != 0 && from.node != ht_self(front->self).node;
 
-    return method->ask != HARDTACK__KVLOG__ASK__WHAT_CHANGES &&
-           (front->own == NULL || !front->own->is_stopping) &&
-           (is_remote ? front->own == NULL
-                      : !ht_is_background_caller(front->node, from));
+    if (method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES ||
+        (front->own != NULL && (is_remote || front->own->is_stopping))) {
+        return HT_DRAIN_WAIT_NONE;
+    }
+    return is_remote ? HT_DRAIN_WAIT_FULL
+                     : ht_drain_wait_for(front->node, from);
 }
 
 static void serve(struct hts_kv_front *front,
@@ -225,9 +226,12 @@ static void serve(struct hts_kv_front *front,
     to->method = method->name;
     to->restriction =
         ht_msg_store_restriction(front->node, msg, front->member_name);
-    to->is_awaited = is_awaited(front, method, ht_msg_from(msg));
-    if (to->is_awaited && front->awaited++ == 0) {
+    to->drain_wait = drain_wait_for(front, method, ht_msg_from(msg));
+    if (to->drain_wait == HT_DRAIN_WAIT_FULL && front->awaited++ == 0) {
         ht_set_background(front->self, false);
+    } else if (to->drain_wait == HT_DRAIN_WAIT_BRIEF &&
+               front->briefly_awaited++ == 0) {
+        ht_set_brief_work(front->self, true);
     }
     to->wanted_ms = ht_msg_deadline_ms(msg);
     if (method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES) {
