@@ -102,6 +102,13 @@ static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
         &reader, &hardtack__entity__write_reply__descriptor);
     bool is_final = answer->err == HT_EDENIED || answer->err == HT_ETOOBIG ||
                     answer->err == HT_EARGS;
+    /* This node has checked the request, so HT_EARGS means that the owner does
+     * not know its kind. */
+    const char *why =
+        answer->err == HT_EARGS
+            ? "its host runs an older release, which cannot do that"
+        : answer->reason[0] != '\0' ? answer->reason
+                                    : ht_strerror(answer->err);
 
     (void)self;
     for (size_t i = 0; i < part->count; i++) {
@@ -112,9 +119,7 @@ static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
         } else {
             hte_batch_set_outcome(part->batch, part->places[i],
                                   is_final ? OUTCOME(FAILED) : OUTCOME(AGAIN),
-                                  answer->reason[0] != '\0'
-                                      ? answer->reason
-                                      : ht_strerror(answer->err));
+                                  why);
         }
     }
     hardtack__entity__write_reply__free_unpacked(reply, NULL);
