@@ -238,3 +238,20 @@ def web_rule_for_one_administrative_method(scene):
         for request in requests:
             caller.expect(name == "one", *request)
         caller.expect(False, "near", "Administer", "")
+
+
+@scenario
+def restricted_node_releases_its_name_within_its_rights(scene):
+    cluster = Cluster(scene, False)
+    targets = ("send hardtack.raft.kv method=HtKvAsk, send hardtack.raft.kv method=HtKvWrite, deny entities, "
+               "see group:* scope=hardtack.kv, join group:leader scope=hardtack.global")
+    hub = cluster.start("hub", "[kv]\ndirectory = kv\nbootstrap = yes\n" + cluster.rules("lamp", targets))
+    lamp = cluster.start("lamp", f"[plugin global]\npath = {scene.plugin('global')}\nargs = leader\n", "lamp", hub)
+
+    def is_held():
+        return "/leader" in hub.run("kv", "ls", "hardtack/").out
+
+    until("the name is held", is_held)
+    lamp.stop()
+    until("the name is free", lambda: not is_held())
+    equal([line for line in hub.log().splitlines() if "HT-NODE-DENIED" in line], [])

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "addons/store/kv/front/front.h"
+#include "addons/store/kv/member/member.h"
 #include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/messages.h"
 #include "addons/store/kv/request/system_keys.h"
@@ -127,8 +128,46 @@ struct revocation {
     char store[];
 };
 
+/* Does what a front would do, because a restricted node may reach only the
+ * member itself.  The answer to the first try has the identity of the store. */
+static void revoke_at_member(ht_node *node,
+                             const char *member_node,
+                             const struct revocation *r,
+                             uint32_t timeout_ms)
+{
+    LeaseRequest request = HARDTACK__KV__LEASE_REQUEST__INIT;
+    Command command = HARDTACK__KVLOG__COMMAND__INIT;
+    StoreId store = HARDTACK__KVLOG__STORE__INIT;
+    uint64_t now_ms = ht_now_ms(node), until_ms = now_ms + timeout_ms;
+    uint8_t bytes[HTI_KV_STORE_ROOM + 32];
+    bool again = true;
+    char name[80];
+    size_t len;
+
+    request.lease = r->lease;
+    command.op_case = HARDTACK__KVLOG__COMMAND__OP_REVOKE;
+    command.revoke = &request;
+    len = hardtack__kvlog__command__pack(&command, bytes + HTI_KV_STORE_ROOM);
+    (void)snprintf(name, sizeof(name), "hardtack.raft.%s", r->store);
+    for (unsigned i = 0; i < 2 && again && now_ms < until_ms; i++) {
+        ht_bytes message = hts_kv_front_address(&store, bytes, len);
+        ht_reply reply = {0};
+        ht_err err = ht_call_name_wait(node, member_node, name, HTI_KV_WRITE,
+                                       message.data, message.len,
+                                       (uint32_t)(until_ms - now_ms), &reply);
+        const uint8_t *answer = reply.data;
+
+        again =
+            err == HT_OK && reply.len > 0 && answer[0] == HTI_KV_OTHER_STORE &&
+            hts_kv_store_read((ht_bytes){answer + 1, reply.len - 1}, &store);
+        store.relays = HTI_KV_RELAYS_MAX;
+        ht_reply_fini(&reply);
+        now_ms = ht_now_ms(node);
+    }
+}
+
 /* This process has no actors left.  So the request goes to the front of its
- * parent, or to that of a member. */
+ * parent, or to a member. */
 static void
 revoke_now(ht_node *node, const struct revocation *r, uint32_t timeout_ms)
 {
@@ -140,9 +179,19 @@ revoke_now(ht_node *node, const struct revocation *r, uint32_t timeout_ms)
 
     hts_kv_front_name(r->store, name);
     front = ht_whereis(node, name);
-    if (ht_ref_is_none(front) &&
-        ht_group_pick(node, HTI_KV_SCOPE, r->store, false, &front) != HT_OK) {
-        return;
+    if (ht_ref_is_none(front)) {
+        if (ht_group_pick(node, HTI_KV_SCOPE, r->store, false, &front) !=
+            HT_OK) {
+            return;
+        }
+        if (ht_may_wait(node)) {
+            char member_node[HT_RAFT_NAME_MAX];
+
+            (void)snprintf(member_node, sizeof(member_node), "%s",
+                           ht_ref_node_name(node, front));
+            revoke_at_member(node, member_node, r, timeout_ms);
+            return;
+        }
     }
     request.lease = r->lease;
     ht_args_message(&args, &request.base);
