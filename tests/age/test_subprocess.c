@@ -1,37 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_subprocess.c - the rows of age.h for subprocesses, which run in memory
- * beside their parent.  A minute stands for the month. */
+ * beside their parent. */
 #include "tests/age/age.h"
 #include "tests/relay/scene.h"
 
-#define COUNT 600 /* A node has 255 numbers for its processes. */
+#define COUNT  600 /* A node has 255 numbers for its processes. */
+#define DAY_MS 86400000
+/* Each of those numbers keeps a small table for good. */
+#define FIRST_ROUND_BYTES_MAX (4 << 20)
 
 static struct witness caller, callee;
 
+static void make_and_end(void (*end)(void))
+{
+    (void)witness_at(&callee, SHOP, age_new_name());
+    (void)call(&caller, ref_for(caller.node, &callee), "Echo", 1000);
+    settle();
+    SAW(&caller, "HT_OK(hi) ");
+    end();
+    run(10);
+}
+
+static int64_t run_round(unsigned count, void (*end)(void))
+{
+    for (unsigned i = 0; i < count; i++) {
+        make_and_end(end);
+    }
+    for (int days = 0; days < 30; days++) {
+        pipe_stand_still(scene.world, DAY_MS);
+        run(100);
+    }
+    make_and_end(end);
+    age_fill_link(node_at(PARENT), node_at(REMOTE));
+    run(20000);
+    return age_heap_bytes();
+}
+
 static void check(void (*end)(void))
 {
-    int64_t bytes[2];
+    int64_t young, first, second;
 
-    scene_start(1);
+    scene_start_with(1, &(struct pipe_opts){.silence_ms = 3 * DAY_MS});
     (void)witness_at(&caller, REMOTE, NULL);
-    for (int round = 0; round < 2; round++) {
-        for (unsigned i = 0; i < COUNT; i++) {
-            (void)witness_at(&callee, SHOP, age_new_name());
-            (void)call(&caller, ref_for(caller.node, &callee), "Echo", 1000);
-            settle();
-            assert_int_equal(callee.count, 1);
-            caller.log[0] = '\0';
-            end();
-            run(10);
-        }
-        age_fill_link(node_at(PARENT), node_at(REMOTE));
-        run(60000);
-        bytes[round] = age_heap_bytes();
-    }
+    young = run_round(0, end);
+    first = run_round(COUNT, end);
+    second = run_round(COUNT, end);
     scene_stop();
-    print_message("%d more things add %lld bytes\n", COUNT,
-                  (long long)(bytes[1] - bytes[0]));
-    CHECK(bytes[1] - bytes[0] < age_noise_bytes(COUNT));
+    print_message("%d things add %lld bytes, and as many more add %lld\n",
+                  COUNT, (long long)(first - young),
+                  (long long)(second - first));
+    CHECK(first - young < FIRST_ROUND_BYTES_MAX);
+    CHECK(second - first < age_noise_bytes(COUNT));
 }
 
 static void stop_actor(void)

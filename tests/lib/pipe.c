@@ -278,7 +278,7 @@ pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
     config.redial_max_ms = 30000;
     config.adds_dials = n->opts.adds_dials;
     config.heartbeat_ms = 1000;
-    config.silence_ms = 5000;
+    config.silence_ms = n->opts.silence_ms != 0 ? n->opts.silence_ms : 5000;
     config.outbox_bytes_max = n->opts.outbox_bytes_max;
     config.calls_max = n->opts.calls_max;
     config.frame_max = n->opts.frame_max;

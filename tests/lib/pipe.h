@@ -29,6 +29,7 @@ struct pipe_opts {
     ht_log_fn on_warning;
     uint64_t lacks; /* capabilities */
     uint32_t outbox_bytes_max, calls_max, frame_max, message_max;
+    uint32_t silence_ms;  /* 0: five seconds */
     uint64_t incarnation; /* 0: one more than the previous node's */
 };
 

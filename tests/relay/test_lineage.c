@@ -338,4 +338,20 @@ TEST(test_an_add_on_delays_promotion_and_end)
     ht_process_listen(parent, HT_CHANNEL_TEST, NULL, NULL);
 }
 
+TEST(test_each_bit_of_an_index_tells_stand_ins_apart)
+{
+    const uint64_t process = UINT64_C(200) << HTI_INDEX_BITS;
+    ht_node *node = node_at(PARENT);
+
+    for (uint32_t bit = 0; bit < HTI_INDEX_BITS; bit++) {
+        assert_null(hti_slot_of(node, process | 1u << bit));
+        CHECK(hti_slot_lend(hti_slot_at(node, bit + 1), process | 1u << bit));
+    }
+    for (uint32_t bit = 0; bit < HTI_INDEX_BITS; bit++) {
+        CHECK(hti_slot_of(node, process | 1u << bit) ==
+              hti_slot_at(node, bit + 1));
+    }
+    assert_null(hti_slot_of(node, process));
+}
+
 CHECK_MAIN(start, stop)
