@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node counts its memory by kind, and trims the heap after a backlog. */
+#include <hardtack/subprocess.h>
 #include <hardtack/wait.h>
 
 #include "base/data/mem_cache.h"
@@ -98,6 +99,18 @@ TEST(test_a_slow_fall_counts)
     for (uint64_t mib = 100; mib > 0; mib--) {
         stay(&h, mib, 1);
     }
+    assert_int_equal(h.trims, 1);
+}
+
+/* hti_machine_resident() returns 0 without /proc. */
+TEST(test_a_process_of_unknown_size_never_trims)
+{
+    struct history h = {.resident_mib = 0};
+
+    swing(&h, 10, 500, 10);
+    assert_int_equal(h.trims, 0);
+    h.resident_mib = 600;
+    stay(&h, 0, 6);
     assert_int_equal(h.trims, 1);
 }
 
@@ -288,4 +301,48 @@ TEST(test_memory_goes_back_unless_the_setting_keeps_it)
     log_fini(&lines);
 }
 
-CHECK_MAIN(NULL, NULL)
+/* ---- subprocesses ------------------------------------------------------- */
+
+/* The name of its actor tells the parent whether it trims. */
+static int run_as_subprocess(bool no_heap_trim)
+{
+    static const ht_behavior idle = {.handle = echo_handle};
+    const ht_config_more more = {.no_heap_trim = no_heap_trim};
+    ht_node *node = node_start(&(ht_config){.name = "own", .more = &more});
+    const ht_actor_spec spec = {
+        .behavior = &idle,
+        .name = hti_server_of(node)->threads.trims ? "trims" : "keeps"};
+
+    CHECK_OK(ht_spawn(node, &spec, NULL));
+    CHECK_OK(ht_node_run(node));
+    ht_node_free(node);
+    return 0;
+}
+
+static void
+check_subprocess(bool no_heap_trim, const char *args, const char *want)
+{
+    char *program = realpath("/proc/self/exe", NULL);
+    const ht_subprocess_spec spec = {
+        .name = "shop", .program = program, .args = args};
+    ht_node *node = start("a", no_heap_trim);
+
+    CHECK_OK(ht_subprocess_start(node, &spec, NULL));
+    CHECK(!ht_ref_is_none(ht_whereis(node, want)));
+    ht_node_free(node);
+    free(program);
+}
+
+TEST(test_a_subprocess_inherits_the_setting)
+{
+    check_subprocess(false, "default", "trims");
+    check_subprocess(true, "default", "keeps");
+    check_subprocess(false, "no_heap_trim", "keeps");
+    log_fini(&lines);
+}
+
+int main(int argc, char **argv)
+{
+    return argc > 1 ? run_as_subprocess(strcmp(argv[1], "no_heap_trim") == 0)
+                    : check_run(NULL, NULL);
+}
