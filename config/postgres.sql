@@ -96,7 +96,7 @@ END $$;
 \if :{?role}
 GRANT SELECT, INSERT, UPDATE ON hardtack_head, hardtack_snapshot TO :"role";
 GRANT SELECT, INSERT, DELETE ON hardtack_log TO :"role";
-GRANT SELECT, INSERT, UPDATE ON hardtack_shard, hardtack_entity TO :"role";
-GRANT SELECT, INSERT, UPDATE, DELETE ON hardtack_piece, hardtack_state TO :"role";
+GRANT SELECT, INSERT, UPDATE ON hardtack_shard TO :"role";
+GRANT SELECT, INSERT, UPDATE, DELETE ON hardtack_entity, hardtack_piece, hardtack_state TO :"role";
 GRANT SELECT ON hardtack_stale TO :"role";
 \endif

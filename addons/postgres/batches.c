@@ -74,7 +74,7 @@ static void acquit(struct htp_client *client, const struct htp_request *request)
 static struct htp_batcher *batcher_for(struct htp_client *client,
                                        const struct htp_request *request)
 {
-    if (request->statement >= HTP_CHECK) {
+    if (request->statement >= HTP_CHECK && request->statement != HTP_REMOVE) {
         return &client->batchers[HTP_DUE];
     }
     if (request->since_ms < client->suspects_until_ms &&
@@ -82,7 +82,9 @@ static struct htp_batcher *batcher_for(struct htp_client *client,
             client->suspects[row_of(request) % HTP_SUSPECTS].until_ms) {
         return &client->batchers[HTP_ALONE];
     }
-    return &client->batchers[request->statement];
+    return &client->batchers[request->statement == HTP_REMOVE
+                                 ? HTP_REPLACE
+                                 : request->statement];
 }
 
 /* ---- queues and answers -------------------------------------------------- */
@@ -246,6 +248,12 @@ static void answer_batch(struct htp_batcher *batcher, size_t count)
         if (is_alone(batcher)) {
             acquit(client, request);
         }
+        if (request->statement == HTP_CHECK) {
+            htp_sql_deleting(batcher->session->result, &client->deleting);
+        } else if (err == HT_EARGS) {
+            report(batcher, err, "a trigger or a policy has kept the row",
+                   request->values[HTP_ID]);
+        }
         denied_shards += request->statement == HTP_OPEN && err == HT_EDENIED;
         answer_first(batcher, err, &records);
         ht_args_fini(&records);
@@ -284,14 +292,17 @@ static void split_batch(struct htp_batcher *batcher, size_t count)
     go_on(alone);
 }
 
-/* HT_EARGS makes a host drop its change, so only a write may end with it. */
+/* HT_EARGS makes a host drop its change, so a read must not end with it.  A
+ * deletion always does, because the entity would wait for its repetitions. */
 static void blame_first(struct htp_batcher *batcher, ht_err err)
 {
     const struct htp_request *request = STAILQ_FIRST(&batcher->queue);
 
     report(batcher, err, batcher->session->why, request->values[HTP_ID]);
     suspect(batcher->client, request);
-    fail_first(batcher, htp_sql_writes(request->statement) ? err : HT_EFAILED);
+    fail_first(batcher, request->statement == HTP_REMOVE     ? HT_EARGS
+                        : htp_sql_writes(request->statement) ? err
+                                                             : HT_EFAILED);
 }
 
 static void end_batch(struct htp_batcher *batcher)
@@ -301,6 +312,11 @@ static void end_batch(struct htp_batcher *batcher)
 
     stop_timer(batcher);
     batcher->running = 0;
+    /* A broken trigger may affect only deletions. */
+    if (err == HT_ECONFIG &&
+        STAILQ_FIRST(&batcher->queue)->statement == HTP_REMOVE) {
+        err = HT_EFAILED;
+    }
     if (err == HT_OK) {
         answer_batch(batcher, count);
     } else if (err == HT_ENOSPC) {
@@ -452,7 +468,9 @@ static void begin_batch(struct htp_batcher *batcher)
     client->requests += count;
     client->batches++;
     client->alone += is_alone(batcher);
-    htp_sql_send(batcher->session, statement, client->identity, client->json,
+    htp_sql_send(batcher->session, statement, client->identity,
+                 statement == HTP_REMOVE ? client->deleting.has_copies
+                                         : client->json,
                  batch, count);
     follow(batcher);
 }

@@ -30,8 +30,7 @@
 
 /* The batcher of a statement has that statement's number, but checks, lists
  * and marks share the batcher of HTP_DUE: none of them waits for a row, and all
- * are rare.
- */
+ * are rare.  Deletions may wait, and share the batcher of HTP_REPLACE. */
 enum { HTP_ALONE = HTP_CHECK, HTP_BATCHERS };
 
 struct htp_request {
@@ -76,7 +75,9 @@ struct htp_client {
     } suspects[HTP_SUSPECTS];
     uint64_t suspects_until_ms; /* the latest of those times */
     _Atomic uint64_t requests, batches, alone, failures, refused;
-    bool json; /* the writes keep JSON copies */
+    bool json;                    /* the writes keep JSON copies */
+    struct htp_deleting deleting; /* as of the last check */
+    bool warned;                  /* that the role may not delete */
     struct htp_copier *copier;
     char type[HTP_TYPE_MAX + 1];
     char conninfo[];

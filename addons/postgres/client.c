@@ -36,6 +36,25 @@ static const ht_metric metrics[] = {
 
 /* ---- the actor ----------------------------------------------------------- */
 
+/* The warning comes with the first record that could go.  From then on the
+ * listing fails too, so that no shard takes new tokens in vain. */
+static bool lacks_right(struct htp_client *client, enum htp_statement statement)
+{
+    if (client->deleting.grant[0] == '\0') {
+        return false;
+    }
+    if (statement == HTP_REMOVE && !client->warned) {
+        client->warned = true;
+        ht_node_log(
+            ht_actor_node(client->self), HT_LOG_WARN, "HT-POSTGRES-NO-DELETE",
+            "type=%s text=%s sql=%s", client->type,
+            "the role may not delete, so forgotten entities keep their rows",
+            client->deleting.grant);
+    }
+    return client->warned &&
+           (statement == HTP_REMOVE || statement == HTP_FORGOTTEN);
+}
+
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     if (ht_msg_args(msg).len == 0) {
@@ -43,7 +62,12 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     }
     for (enum htp_statement i = 0; i < HTP_STATEMENTS; i++) {
         if (strcmp(ht_msg_variant(msg), htp_sql_name(i)) == 0) {
-            htp_batchers_add(ht_state(self), i, ht_msg_args(msg), call);
+            if (lacks_right(ht_state(self), i)) {
+                (void)ht_reply_error(self, call, HT_EFAILED,
+                                     ht_errname(HT_EARGS));
+            } else {
+                htp_batchers_add(ht_state(self), i, ht_msg_args(msg), call);
+            }
             return HT_OK;
         }
     }

@@ -57,6 +57,9 @@ try_statements(struct htp_session *session, const char *identity, bool json)
         if (i == HTP_MARK && !json) {
             continue; /* the table of the copies may not exist */
         }
+        if (i == HTP_REMOVE) {
+            continue; /* a role that may not delete still serves */
+        }
         htp_sql_send(session, i, identity, json, NULL, 0);
         if (htp_session_wait(session) != HT_OK) {
             break;

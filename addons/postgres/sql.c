@@ -6,14 +6,17 @@
 
 #include <endian.h>
 #include <hardtack/entity.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/entity/storage/removal.h"
 #include "addons/postgres/tables.h"
 #include "base/os/error_message.h"
 
-#define DUE_MAX HTI_TEXT_OF(HT_ENTITY_DUE_MAX)
-#define FORMAT  HTI_TEXT_OF(HTP_FORMAT)
+#define DUE_MAX   HTI_TEXT_OF(HT_ENTITY_DUE_MAX)
+#define TOMBSTONE HTI_TEXT_OF(HTE_DUE_TOMBSTONE)
+#define FORMAT    HTI_TEXT_OF(HTP_FORMAT)
 
 /* The requests, or none if this is not the place for them.  That can change
  * under an open connection: by a switchover, by a reload of the server's
@@ -21,15 +24,15 @@
 #define REQUESTS_WITH(array, column)                                           \
     "WITH r AS (SELECT * FROM unnest($1::text[], $2::int8[], $3::text[],"      \
     "    $4::int8[], $5::text[], $6::int8[], $7::bytea[], $8::int8[],"         \
-    "    $9::int8[]" array ") WITH ORDINALITY"                                 \
-    "  r(type, shard, epoch, token, id, number, data, due, pieces" column      \
-    ", n)"                                                                     \
+    "    $9::int8[], $10::int8[]" array ") WITH ORDINALITY"                    \
+    "  r(type, shard, epoch, token, id, number, data, due, pieces,"            \
+    "    was_due" column ", n)"                                                \
     "  WHERE EXISTS (SELECT FROM " HTP_LABEL                                   \
-    "      AND epoch = $10::text AND token <= " FORMAT ")"                     \
+    "      AND epoch = $11::text AND token <= " FORMAT ")"                     \
     "    AND current_setting('transaction_read_only') = 'off'"                 \
     "    AND current_setting('synchronous_commit') <> 'off')"
 #define REQUESTS      REQUESTS_WITH("", "")
-#define JSON_REQUESTS REQUESTS_WITH(", $11::text[]", ", json")
+#define JSON_REQUESTS REQUESTS_WITH(", $12::text[]", ", json")
 
 /* The requests whose token is valid, which it then stays until the commit.  The
  * lock is written to the server's log.  So the commit waits for the standby
@@ -41,15 +44,21 @@
     "    WHERE type = r.type AND shard = r.shard"                              \
     "      AND epoch = r.epoch AND token = r.token FOR SHARE) fence)"
 
+/* An entity's numbers begin again after a deletion, so a restored tombstone may
+ * have the number that a write of the next life expects.  Its due time differs,
+ * because it has an earlier token.  v.due is for a repeated piece. */
+#define SAME_LIFE                                                              \
+    "(coalesce(e.due, 0) < " TOMBSTONE " OR e.due IN (v.was_due, v.due))"
+
 /* The valid requests whose predecessor is stored, and those whose number is not
  * new.  A record that has no pieces has 0 as its last one. */
 #define FITTING                                                                \
     ", fitting AS ("                                                           \
     "  SELECT v.* FROM valid v LEFT JOIN LATERAL ("                            \
-    "    SELECT number FROM hardtack_entity"                                   \
+    "    SELECT number, due FROM hardtack_entity"                              \
     "    WHERE id = v.id AND type = v.type LIMIT 1) e ON true"                 \
     "  WHERE e.number >= v.number OR (coalesce(e.number, 0) = v.number - 1"    \
-    "    AND v.pieces = " LAST_PIECE "))"
+    "    AND v.pieces = " LAST_PIECE " AND " SAME_LIFE "))"
 #define LAST_PIECE                                                             \
     "coalesce((SELECT piece FROM hardtack_piece"                               \
     "  WHERE id = v.id AND type = v.type ORDER BY piece DESC LIMIT 1), 0)"
@@ -76,8 +85,9 @@
 #define APPENDED                                                               \
     ", found AS ("                                                             \
     "  SELECT v.*, e.number AS stored,"                                        \
-    "    v.pieces <= " LAST_PIECE " + 1 AS follows FROM valid v,"              \
-    "    LATERAL (SELECT number FROM hardtack_entity"                          \
+    "    v.pieces <= " LAST_PIECE " + 1 AND " SAME_LIFE                        \
+    " AS follows FROM valid v,"                                                \
+    "    LATERAL (SELECT number, due FROM hardtack_entity"                     \
     "      WHERE id = v.id AND type = v.type FOR UPDATE) e"                    \
     "), done AS ("                                                             \
     "  INSERT INTO hardtack_piece (type, id, piece, data)"                     \
@@ -126,6 +136,42 @@
 #define APPEND_OUTCOMES                                                        \
     OUTCOMES("found WHERE stored > number OR (stored = number AND follows)")
 
+/* A request has the due time of a tombstone under its token.  A record that is
+ * no tombstone becomes one first, so every backup that accepts the token of the
+ * deletion has the record as a tombstone, if at all. */
+#define REMOVED                                                                \
+    ", found AS (SELECT v.* FROM valid v, LATERAL ("                           \
+    "    SELECT FROM hardtack_entity WHERE id = v.id AND type = v.type"        \
+    "      AND number = v.number AND due = v.was_due FOR UPDATE) e"            \
+    "  WHERE v.was_due <> v.due"                                               \
+    "), timed AS (UPDATE hardtack_entity e"                                    \
+    "  SET due = (SELECT due FROM found WHERE id = e.id)"                      \
+    "  WHERE type = $1[1] AND id = ANY (ARRAY("                                \
+    "    SELECT id FROM found WHERE was_due < " TOMBSTONE ")) RETURNING id"    \
+    "), done AS (DELETE FROM hardtack_entity"                                  \
+    "  WHERE type = $1[1] AND id = ANY (ARRAY("                                \
+    "    SELECT id FROM found WHERE was_due >= " TOMBSTONE ")) RETURNING id)"
+/* A stale copy would look current when the next life reaches its number. */
+#define COPY_REMOVED                                                           \
+    ", dropped AS (DELETE FROM hardtack_state"                                 \
+    "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))"
+/* A trigger or a policy may keep a row without an error. */
+#define REMOVE_OUTCOMES                                                        \
+    "SELECT n, NULL, CASE WHEN id IN (TABLE done) THEN 'done'"                 \
+    "  WHEN id IN (SELECT id FROM found EXCEPT TABLE timed) THEN 'kept'"       \
+    "  WHEN n IN (SELECT n FROM valid) THEN 'exists' ELSE 'denied' END"        \
+    "  FROM r ORDER BY n"
+
+/* The two fields of a struct htp_deleting. */
+#define DELETING                                                               \
+    "to_regclass('hardtack_state')::text, (SELECT 'GRANT DELETE ON '"          \
+    "    || string_agg("                                                       \
+    "      (pg_identify_object('pg_class'::regclass, t, 0)).identity,"         \
+    "      ', ') || ' TO ' || quote_ident(current_user)"                       \
+    "  FROM unnest(ARRAY[to_regclass('hardtack_entity'),"                      \
+    "    to_regclass('hardtack_state')]) t"                                    \
+    "  WHERE NOT has_table_privilege(t, 'DELETE'))"
+
 /* A restore of a dump makes the tables anew, empties them, or at least inserts
  * the label again.  A restore of the files, and a failover, lead to a server
  * with another start time. */
@@ -135,12 +181,12 @@
 
 #define NAMES                                                                  \
     "SELECT n, id, 'done', name, 0::int8, ''::bytea, 0::int8,"                 \
-    "  0::int8 FROM r, (VALUES (1, $10), (2, " GENERATION "))"                 \
+    "  0::int8, " DELETING " FROM r, (VALUES (1, $11), (2, " GENERATION "))"   \
     "  names(place, name) ORDER BY n, place"
 
 enum { BYTEA = 17, INT8 = 20, TEXT = 25 };
-static const Oid types[HTP_COLUMNS] = {TEXT, INT8,  TEXT, INT8, TEXT,
-                                       INT8, BYTEA, INT8, INT8, TEXT};
+static const Oid types[HTP_COLUMNS] = {TEXT,  INT8, TEXT, INT8, TEXT, INT8,
+                                       BYTEA, INT8, INT8, INT8, TEXT};
 
 /* A result has at least one row for each request.  A row names its request by
  * n, the place in the batch, and by its id, and then gives the outcome.  In a
@@ -234,7 +280,20 @@ static const struct {
          "      AND number = r.number AND piece >= r.pieces)"
          "  THEN 'done' ELSE 'denied' END FROM r ORDER BY n",
          NULL},
+    /* The OFFSET keeps the server from walking the whole primary key. */
+    [HTP_FORGOTTEN] =
+        {"forgotten",
+         REQUESTS
+         "SELECT n, r.id, 'done', e.*, 0::int8 FROM r LEFT JOIN LATERAL ("
+         "  SELECT * FROM (SELECT id, number, ''::bytea, due"
+         "    FROM hardtack_entity WHERE type = r.type AND shard = r.shard"
+         "      AND due >= " TOMBSTONE " OFFSET 0) t WHERE id > r.id"
+         "  ORDER BY id LIMIT r.number) e ON true ORDER BY n, e.id",
+         NULL},
+    [HTP_REMOVE] = {"remove", REQUESTS VALID REMOVED REMOVE_OUTCOMES,
+                    JSON_REQUESTS VALID REMOVED COPY_REMOVED REMOVE_OUTCOMES},
 };
+_Static_assert(2 * HTP_STATEMENTS <= 26, "each text has an htp_query.number");
 
 const char *htp_sql_name(enum htp_statement statement)
 {
@@ -313,14 +372,14 @@ void htp_sql_send(struct htp_session *session,
         formats[i] = BINARY;
     }
     htp_session_send(
-        session, &(struct htp_query){.text = with_json != NULL
-                                                 ? with_json
-                                                 : statements[statement].text,
-                                     .number = statement + 1,
-                                     .count = PARAMETERS - (with_json == NULL),
-                                     .values = values,
-                                     .lengths = lengths,
-                                     .formats = formats});
+        session,
+        &(struct htp_query){
+            .text = with_json != NULL ? with_json : statements[statement].text,
+            .number = 2 * statement + 1 + (with_json != NULL),
+            .count = PARAMETERS - (with_json == NULL),
+            .values = values,
+            .lengths = lengths,
+            .formats = formats});
     free(arrays);
 }
 
@@ -348,12 +407,13 @@ static ht_err outcome_of(const char *word)
     return strcmp(word, "done") == 0     ? HT_OK
            : strcmp(word, "exists") == 0 ? HT_EEXIST
            : strcmp(word, "denied") == 0 ? HT_EDENIED
+           : strcmp(word, "kept") == 0   ? HT_EARGS
                                          : HT_EPROTO;
 }
 
 static void add_record(const PGresult *result, int row, ht_args *records)
 {
-    if (PQnfields(result) != FIELDS_WITH_RECORD ||
+    if (PQnfields(result) < FIELDS_WITH_RECORD ||
         PQgetisnull(result, row, FIELD_RECORD)) {
         return;
     }
@@ -378,4 +438,15 @@ ht_err htp_sql_outcome(const PGresult *result,
         add_record(result, *row, records);
     }
     return err == HT_OK ? records->err : err;
+}
+
+void htp_sql_deleting(const PGresult *result, struct htp_deleting *ret)
+{
+    enum { COPIES = FIELDS_WITH_RECORD, GRANT };
+
+    if (PQntuples(result) > 0 && PQnfields(result) > GRANT) {
+        ret->has_copies = !PQgetisnull(result, 0, COPIES);
+        (void)snprintf(ret->grant, sizeof(ret->grant), "%s",
+                       PQgetvalue(result, 0, GRANT));
+    }
 }

@@ -24,6 +24,8 @@ enum htp_statement {
     HTP_CHECK,
     HTP_LIST,
     HTP_MARK, /* makes a JSON copy stale */
+    HTP_FORGOTTEN,
+    HTP_REMOVE,
     HTP_STATEMENTS
 };
 
@@ -37,6 +39,7 @@ enum htp_column {
     HTP_DATA,
     HTP_DUE_MS,
     HTP_PIECES,
+    HTP_WAS_DUE_MS,
     /* The actor adds this value to a request.  It is the JSON text of the
      * record's state, or one of the three texts below. */
     HTP_JSON,
@@ -54,7 +57,7 @@ static inline bool htp_sql_writes(enum htp_statement statement)
 }
 
 /* "open", "read", "write", "replace", "append", "due", "check", "list",
- * "mark". */
+ * "mark", "forgotten", "remove". */
 const char *htp_sql_name(enum htp_statement statement);
 
 /* Begins a transaction, as htp_session_send() does.  The statement does nothing
@@ -68,13 +71,22 @@ void htp_sql_send(struct htp_session *session,
                   size_t count);
 
 /* Returns the outcome of the request with that index: HT_OK, HT_EDENIED,
- * HT_EEXIST, or HT_EPROTO if the result does not name the request.  Adds id,
- * number, data, due time and pieces of each of its records to records.  Call it
- * for the requests in their order; *row begins at 0. */
+ * HT_EEXIST, HT_EARGS, or HT_EPROTO if the result does not name the request.
+ * Adds id, number, data, due time and pieces of each of its records to records.
+ * Call it for the requests in their order; *row begins at 0. */
 HT_MUSTUSE ht_err htp_sql_outcome(const PGresult *result,
                                   size_t index,
                                   const ht_bytes *request,
                                   int *row,
                                   ht_args *records);
+
+/* What a deletion must know about the tables. */
+struct htp_deleting {
+    bool has_copies; /* hardtack_state exists, also if this host writes no JSON
+                      */
+    char grant[512]; /* the GRANT that the role lacks, or "" */
+};
+/* Reads that from the result of HTP_CHECK. */
+void htp_sql_deleting(const PGresult *result, struct htp_deleting *ret);
 
 #endif /* HTP_SQL_H */

@@ -10,6 +10,7 @@
 #include <hardtack/postgres.h>
 #include <stdlib.h>
 
+#include "addons/entity/storage/removal.h"
 #include "addons/postgres/batches.h"
 #include "addons/postgres/client.h"
 #include "addons/postgres/sql.h"
@@ -73,6 +74,8 @@ static ht_args request_of(const ht_entity_shard *shard,
     ht_args_bytes(&args, record->data.data, record->data.len);
     ht_args_u64(&args, record->due_ms < INT64_MAX ? record->due_ms : INT64_MAX);
     ht_args_u64(&args, record->pieces);
+    ht_args_u64(&args, record->was_due_ms < INT64_MAX ? record->was_due_ms
+                                                      : INT64_MAX);
     return args;
 }
 
@@ -199,13 +202,39 @@ void htp_storage_mark_stale(void *storage,
         (struct waiter){done, arg});
 }
 
+static void remove_record(void *storage,
+                          ht_actor *self,
+                          const ht_entity_shard *shard,
+                          const ht_entity_record *record,
+                          ht_entity_done_fn done,
+                          void *arg)
+{
+    (void)storage;
+    ask(self, HTP_REMOVE, shard, record, (struct waiter){done, arg});
+}
+
+static void list_forgotten(void *storage,
+                           ht_actor *self,
+                           const ht_entity_shard *shard,
+                           const ht_entity_record *record,
+                           ht_entity_done_fn done,
+                           void *arg)
+{
+    (void)storage;
+    ask(self, HTP_FORGOTTEN, shard, record, (struct waiter){done, arg});
+}
+
+static const struct ht_entity_storage_more more = {
+    .of = &htp_storage, .remove = remove_record, .forgotten = list_forgotten};
+
 const ht_entity_storage htp_storage = {.open = open_shard,
                                        .read = read_record,
                                        .write = write_record,
                                        .due = find_due,
                                        .append = append_piece,
                                        .check = check_tables,
-                                       .list = list_ids};
+                                       .list = list_ids,
+                                       .more = &more};
 
 ht_err
 ht_entity_postgres(ht_node *node, const char *conninfo, ht_entity_type *type)

@@ -101,10 +101,21 @@ static int purge_page(const Hardtack__Entity__ScanReply *page, void *arg)
     return code;
 }
 
-int data_purge(void *given)
+static int purge_all(struct data_batch *batch)
 {
     Hardtack__Entity__ScanRequest request =
         HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    int code;
+
+    request.type = batch->request.type;
+    request.raw = true;
+    batch->equal = batch->refused = 0;
+    code = data_each_page(batch->client, request, purge_page, batch);
+    return code == EXIT_OK ? data_batch_send(batch) : code;
+}
+
+int data_purge(void *given)
+{
     struct data_given *in = given;
     struct data_batch *batch = begin(&in->cli.client, in->cli.arguments[0]);
     int code;
@@ -114,11 +125,12 @@ int data_purge(void *given)
     }
     batch->request.what =
         in->empty ? DATA_WRITING(PURGE_EMPTY) : DATA_WRITING(PURGE);
-    request.type = batch->request.type;
-    request.raw = true;
-    code = data_each_page(batch->client, request, purge_page, batch);
-    return data_batch_end(batch,
-                          code == EXIT_OK ? data_batch_send(batch) : code);
+    code = purge_all(batch);
+    /* In PostgreSQL, the first walk has only prepared the unmarked records. */
+    if (code == EXIT_OK && in->empty) {
+        code = purge_all(batch);
+    }
+    return data_batch_end(batch, code);
 }
 
 int data_delete(void *given)

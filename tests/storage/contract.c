@@ -62,6 +62,12 @@ static void in_turn(ht_actor *self, void *arg)
     case CHECK:
         storage->check(own, self, shard.type, on_done, arg);
         break;
+    case REMOVE:
+        storage->more->remove(own, self, &shard, &record, on_done, arg);
+        break;
+    case FORGOTTEN:
+        storage->more->forgotten(own, self, &shard, &record, on_done, arg);
+        break;
     case LIST:
         storage->list(own, self, shard.type, record.id, (uint32_t)record.number,
                       on_done, arg);

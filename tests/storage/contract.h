@@ -8,6 +8,7 @@
 
 #include <hardtack/entity.h>
 
+#include "addons/entity/storage/removal.h"
 #include "tests/node/fixture.h"
 
 /* The storage must take these types. */
@@ -32,7 +33,17 @@ int contract_run(const char *name);
 void contract_begin(void);
 
 struct request {
-    enum { OPEN, READ, WRITE, APPEND, DUE, CHECK, LIST } kind;
+    enum {
+        OPEN,
+        READ,
+        WRITE,
+        APPEND,
+        DUE,
+        CHECK,
+        LIST,
+        REMOVE,
+        FORGOTTEN
+    } kind;
     ht_entity_shard shard;
     ht_entity_record record; /* READ: its id; DUE: its due_ms */
 

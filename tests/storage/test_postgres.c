@@ -86,6 +86,81 @@ TEST(test_a_record_that_is_deleted_takes_its_pieces)
     PQfinish(conn);
 }
 
+static struct request tombstone_of(ht_entity_shard shard, const char *id)
+{
+    struct request write = write_of(shard, id, 1, "");
+
+    write.record.due_ms = HTE_DUE_TOMBSTONE + shard.token;
+    return write;
+}
+
+static struct request
+removal_of(ht_entity_shard shard, const char *id, uint64_t was_due_ms)
+{
+    struct request request = tombstone_of(shard, id);
+
+    request.kind = REMOVE;
+    request.record.was_due_ms = was_due_ms;
+    return request;
+}
+
+TEST(test_a_record_goes_only_as_a_tombstone_of_an_earlier_token)
+{
+    ht_entity_shard old = new_shard(), next = old;
+    uint64_t due_ms = HTE_DUE_TOMBSTONE + old.token;
+
+    next.token++;
+    check_write(write_of(old, "gone", 1, ""), HT_OK);
+    check_write(removal_of(old, "gone", 0), HT_EEXIST);
+    check_write(removal_of(old, "gone", due_ms), HT_EEXIST);
+    check_write(removal_of(next, "gone", due_ms), HT_EDENIED);
+    CHECK_OK(open_shard(next));
+    check_write(removal_of(next, "gone", due_ms), HT_OK);
+    check_write(write_of(old, "gone", 1, ""), HT_EDENIED);
+    check_read(next, "gone", 0, "");
+    /* A late copy meets the next life, with the same number and bytes. */
+    check_write(write_of(next, "gone", 1, ""), HT_OK);
+    check_write(removal_of(next, "gone", due_ms), HT_EEXIST);
+    check_read(next, "gone", 1, "");
+}
+
+TEST(test_the_next_life_does_not_follow_a_restored_tombstone)
+{
+    struct request first = tombstone_of(new_shard(), "reborn"), write;
+    ht_entity_shard shard = first.shard;
+
+    check_write(first, HT_OK);
+    shard.token++;
+    CHECK_OK(open_shard(shard));
+    server_do("dump");
+    check_write(removal_of(shard, "reborn", first.record.due_ms), HT_OK);
+    check_write(piece_of(shard, "reborn", 1, 0, "lost"), HT_OK);
+    server_do("restore");
+    write = write_of(shard, "reborn", 2, "next");
+    check_write(piece_of(shard, "reborn", 1, 1, "piece"), HT_EDENIED);
+    check_write(write, HT_EDENIED);
+    /* A host that has read the tombstone may write. */
+    write.record.was_due_ms = first.record.due_ms;
+    check_write(write, HT_OK);
+}
+
+TEST(test_tombstones_are_listed_in_pages)
+{
+    ht_entity_shard shard = new_shard();
+    struct request list = {
+        .kind = FORGOTTEN, .shard = shard, .record = {.id = "t1", .number = 1}};
+
+    check_write(tombstone_of(shard, "t1"), HT_OK);
+    check_write(write_of(shard, "t2", 1, ""), HT_OK);
+    check_write(tombstone_of(new_shard(), "t3"), HT_OK);
+    check_write(tombstone_of(shard, "t5"), HT_OK);
+    check_write(tombstone_of(shard, "t4"), HT_OK);
+    request_begin(&list);
+    CHECK_OK(request_end(&list));
+    CHECK(list.count == 1 && strcmp(list.records->id, "t4") == 0);
+    free_records(&list);
+}
+
 TEST(test_another_store_is_refused_until_it_is_adopted)
 {
     ht_entity_shard old = new_shard(), other = old;

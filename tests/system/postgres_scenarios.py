@@ -214,7 +214,7 @@ def copies_that_await_a_migration_are_stale(scene):
     mark = server.sql("SELECT query FROM seen WHERE query ~ 'SET number = 0' LIMIT 1")
     identity = server.sql("SELECT epoch FROM hardtack_shard WHERE type = '(tables)'").strip()
     result = server.sql(f"PREPARE mark AS {mark}; EXECUTE mark('{{order}}', '{{0}}', '{{e}}', '{{0}}', '{{long_id}}', '{{1}}', '{{d}}', '{{0}}',"
-                        f" '{{0}}', '{identity}')")
+                        f" '{{0}}', '{{0}}', '{identity}')")
     equal(("done" in result, "long_id" in result), (True, False))
     node.run("entities", "rewrite", "order")
     equal((stale(server), states(server)["008"]), ({}, {"total": 5}))

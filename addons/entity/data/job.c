@@ -111,9 +111,8 @@ static void write_whole(struct hte_entity *e)
     }
     job->version = ++e->version;
     hte_record_replace(e, &job->data,
-                       job->is_forgotten && hte_can_remove(e->type)
-                           ? HTE_DUE_FORGOTTEN
-                           : job->due_ms);
+                       job->is_forgotten ? hte_sweep_due(e->shard)
+                                         : job->due_ms);
 }
 
 static void step_record(struct hte_entity *e)
@@ -229,6 +228,14 @@ static void step_rewrite(struct hte_entity *e)
 
 /* ---- a purge ------------------------------------------------------------- */
 
+/* `purge --empty` walks the type twice.  The first walk only makes tombstones
+ * of a database's unmarked records, so that one new token serves them all. */
+static bool awaits_second_walk(const struct hte_entity *e)
+{
+    return !e->forgotten && hte_has_tombstones(e->type) &&
+           e->due_ms == hte_sweep_due(e->shard) && e->job->was_due_ms == 0;
+}
+
 /* The record is deleted while it is loaded (host/sweep.c). */
 static void step_purge(struct hte_entity *e)
 {
@@ -239,13 +246,18 @@ static void step_purge(struct hte_entity *e)
         (ht_ref_is_none(e->actor) ? reload : hte_entity_stop)(e);
     } else if (e->job->compared && e->removal == HTE_REMOVED) {
         finish(e, OUTCOME(WRITTEN), NULL);
-    } else if (may_go && e->removal == HTE_NEEDS_TOKEN) {
+    } else if (may_go && e->removal == HTE_NEEDS_TOKEN &&
+               !awaits_second_walk(e)) {
         e->shard->unwanted = e->shard->held;
         e->manager->marked_shards = true;
         hte_shards_mark(e->type);
         finish(e, OUTCOME(AGAIN), "its shard needs a new token");
     } else if (may_go && e->removal == HTE_NO_ROOM) {
-        finish(e, OUTCOME(FAILED), "the store's disk is full");
+        finish(e, OUTCOME(FAILED), "the storage's disk is full");
+    } else if (may_go && e->removal == HTE_REFUSED) {
+        finish(
+            e, OUTCOME(FAILED),
+            "the database has refused to delete it; see the log of its host");
     } else {
         finish(e, OUTCOME(EQUAL), NULL);
     }
@@ -265,7 +277,8 @@ const char *hte_job_fill(struct hte_job *job,
         return hte_state_stamp(type, data, &job->data);
     }
     if (job->what >= WRITING(PURGE) && !hte_can_remove(type)) {
-        return "only records in the store or in memory can be deleted";
+        return "a storage that is the program's own, or runs in a subprocess, "
+               "cannot delete records";
     }
     return NULL;
 }

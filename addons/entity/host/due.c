@@ -210,6 +210,7 @@ on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 static void list(struct hte_shard *shard, uint64_t wall_ms)
 {
     const struct hte_type *type = shard->type;
+    uint64_t end_ms = hte_has_tombstones(type) ? HTE_DUE_TOMBSTONE : INT64_MAX;
 
     hte_due_clear(shard);
     shard->listing_all = shard->replan;
@@ -222,7 +223,7 @@ static void list(struct hte_shard *shard, uint64_t wall_ms)
     hte_due_schedule(shard);
     hte_storage_request(shard, HTE_DO_LIST,
                         &(ht_entity_record){.due_ms = shard->listing_all
-                                                          ? INT64_MAX
+                                                          ? end_ms
                                                           : shard->horizon_ms},
                         on_listed, shard);
 }

@@ -82,8 +82,16 @@ const char *hte_record_fault(const struct hte_entity *e,
 
 static inline bool hte_can_remove(const struct hte_type *type)
 {
-    return !type->abilities.own;
+    return type->abilities.remove;
 }
+
+static inline bool hte_has_tombstones(const struct hte_type *type)
+{
+    return type->abilities.remove && type->abilities.own;
+}
+
+/* Returns the due time for a record that only waits for its deletion. */
+uint64_t hte_sweep_due(const struct hte_shard *shard);
 /* Takes the record that an entity has read in `count` parts, and returns
  * whether it must be deleted before the entity is loaded. */
 bool hte_sweep_takes(struct hte_entity *e, const Stored *stored, size_t count);

@@ -133,9 +133,7 @@ uint64_t hte_record_due(const struct hte_entity *e)
     }
     /* A forgotten entity is written once more, without its answers. */
     due_ms = e->state.len == 0 ? last_answer_ms(e) : 0;
-    return due_ms == 0 && e->forgotten && hte_can_remove(e->type)
-               ? HTE_DUE_FORGOTTEN
-               : due_ms;
+    return due_ms == 0 && e->forgotten ? hte_sweep_due(e->shard) : due_ms;
 }
 
 /* A whole record while it is packed. */
@@ -297,6 +295,16 @@ static void try_later(struct hte_entity *e, const char *what, ht_err err)
     }
 }
 
+/* Numbers begin again after a deletion, so in a restored database only the
+ * bytes tell an entity's lives apart.  Other storages do not pay for the hash.
+ */
+static uint32_t hash_of(const struct hte_entity *e, ht_bytes data)
+{
+    return hte_has_tombstones(e->type) && data.len > 0
+               ? (uint32_t)hti_hash_alike(data.data, data.len, 0)
+               : 0;
+}
+
 /* A record that cannot be read is written over only by an import.  If memory is
  * short, the record is read again later. */
 static void load(struct hte_entity *e,
@@ -342,6 +350,7 @@ static void load(struct hte_entity *e,
         e->number = records->number;
         e->pieces = (uint32_t)count - 1;
         e->due_ms = records[count - 1].due_ms;
+        e->hash = hash_of(e, records[count - 1].data);
     }
     hardtack__hub__record__free_unpacked(stored, NULL);
 }
@@ -371,7 +380,8 @@ static void count_written(struct hte_entity *e)
     e->number += !e->appending;
     e->pieces = e->appending ? e->pieces + 1 : 0;
     e->due_ms = e->writing_due_ms;
-    if (e->due_ms == HTE_DUE_FORGOTTEN) {
+    e->hash = hash_of(e, (ht_bytes){e->writing.data, e->writing.len});
+    if (e->due_ms >= HTE_DUE_TOMBSTONE) {
         e->shard->unswept = e->shard->held;
     }
     e->stored_version = e->writing_version;
@@ -403,8 +413,18 @@ static int compare_stored(const struct hte_entity *e,
                           size_t count)
 {
     int order = hti_then(0, count > 0 ? records->number : 0, e->number);
+    uint64_t due_ms = count == 1 ? records->due_ms : 0;
 
-    return hti_then(order, count > 0 ? count - 1 : 0, e->pieces);
+    /* The tombstone of an earlier life may have any number. */
+    if (hte_has_tombstones(e->type) && due_ms >= HTE_DUE_TOMBSTONE &&
+        due_ms < hte_sweep_due(e->shard) && due_ms != e->due_ms) {
+        return -1;
+    }
+    order = hti_then(order, count > 0 ? count - 1 : 0, e->pieces);
+    return order == 0 && count > 0 &&
+                   hash_of(e, records[count - 1].data) != e->hash
+               ? -1
+               : order;
 }
 
 /* A newer record is expected only while a write has an unknown outcome.  A
@@ -486,7 +506,7 @@ static void take_refusal(struct hte_entity *e, bool full)
         hte_piece_drop(e);
         return;
     }
-    if (full && hte_can_remove(e->type)) {
+    if (full && !e->type->abilities.own) {
         why = "the storage is full, so the change was not stored; hardtack "
               "entities purge may make room";
     }
@@ -560,17 +580,23 @@ static void
 on_removed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 {
     struct hte_entity *e = arg;
+    bool refused = err == HT_ENOSPC || err == HT_EARGS;
 
     (void)records;
     (void)count;
     if (!io_ended(e)) {
         return;
     }
-    if (err == HT_ENOSPC && e->uncertain) {
+    if (refused && e->uncertain) {
         /* Only a new token keeps the earlier try from being done later. */
         hte_shard_lose(e->shard);
-    } else if (err == HT_OK || err == HT_EEXIST || err == HT_ENOSPC) {
-        e->removal = err == HT_ENOSPC ? HTE_NO_ROOM : HTE_TRIED;
+    } else if (err == HT_OK || err == HT_EEXIST || refused) {
+        e->removal = !refused           ? HTE_TRIED
+                     : err == HT_ENOSPC ? HTE_NO_ROOM
+                                        : HTE_REFUSED;
+        if (e->job != NULL) {
+            e->job->was_due_ms = e->due_ms;
+        }
         e->number = e->due_ms = 0;
         e->uncertain = false;
     } else {
@@ -594,11 +620,13 @@ static void begin_io(struct hte_entity *e)
     if (e->loaded && !e->comparing && !e->verifying) {
         write_record(e);
     } else if (e->removal == HTE_REMOVING) {
-        hte_storage_request(e->shard, HTE_DO_REMOVE,
-                            &(ht_entity_record){.id = e->id,
-                                                .number = e->number,
-                                                .was_due_ms = e->due_ms},
-                            on_removed, e);
+        hte_storage_request(
+            e->shard, HTE_DO_REMOVE,
+            &(ht_entity_record){.id = e->id,
+                                .number = e->number,
+                                .due_ms = hte_sweep_due(e->shard),
+                                .was_due_ms = e->due_ms},
+            on_removed, e);
     } else {
         e->type->io->bytes += e->writing.len;
         hte_storage_request(e->shard, HTE_DO_READ,

@@ -14,6 +14,7 @@
  * The round leaves out a type that has come from another storage.  If it moves
  * back, only these records overwrite the old states there. */
 #include "addons/entity/host/host.h"
+#include "addons/entity/state/conditions.h"
 #include "addons/entity/state/find.h"
 #include "addons/entity/work/job.h"
 #include "addons/entity/work/record.h"
@@ -22,6 +23,18 @@
 #define ROUNDS 60 /* in HTE_RENEW_MS */
 
 /* ---- one record ---------------------------------------------------------- */
+
+/* In the store a due time takes a second key, which only the round reads.  A
+ * type that has moved gets none, because the round leaves it out. */
+uint64_t hte_sweep_due(const struct hte_shard *shard)
+{
+    if (hte_has_tombstones(shard->type)) {
+        return HTE_DUE_TOMBSTONE + shard->held % HTE_DUE_TOMBSTONE;
+    }
+    return hte_can_remove(shard->type) && !shard->type->has_moved
+               ? HTE_DUE_FORGOTTEN
+               : 0;
+}
 
 static bool is_wanted(const struct hte_entity *e, const Stored *stored)
 {
@@ -117,7 +130,7 @@ on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     struct hte_sweep *sweep = &shard->type->manager->sweep;
     size_t done = 0;
 
-    sweep->listing = false;
+    sweep->asking = false;
     if (err != HT_OK || !is_served(shard) || shard->held != sweep->token) {
         next_shard(sweep);
         return;
@@ -142,7 +155,7 @@ static void list(struct hte_sweep *sweep, struct hte_shard *shard)
         sweep->token = shard->held;
         sweep->after[0] = '\0';
     }
-    sweep->listing = true;
+    sweep->asking = true;
     hte_storage_request(shard, HTE_DO_FORGOTTEN,
                         &(ht_entity_record){.id = sweep->after, .number = PAGE},
                         on_listed, shard);
@@ -162,7 +175,7 @@ static bool is_asleep(const struct hte_shard *shard)
     return true;
 }
 
-/* Returns whether it has begun something for a shard of the round's type. */
+/* Returns whether the round stays with its type until the next tick. */
 static bool visit_type(struct hte_sweep *sweep, uint64_t now_ms)
 {
     for (; sweep->shard < sweep->type->shards_count; next_shard(sweep)) {
@@ -170,6 +183,9 @@ static bool visit_type(struct hte_sweep *sweep, uint64_t now_ms)
 
         if (!is_served(shard)) {
             continue;
+        }
+        if (shard->type->io->waiting.count > 0) {
+            return true;
         }
         if (shard->swept != shard->held) {
             list(sweep, shard);
@@ -192,9 +208,8 @@ void hte_sweep_tick(struct hte_manager *manager)
     if (sweep->next_ms == 0) {
         sweep->next_ms = now_ms + sweep->renew_ms / ROUNDS;
     }
-    if ((sweep->type == NULL && now_ms < sweep->next_ms) || sweep->listing ||
-        manager->io.waiting.count > 0 || manager->presence != HTE_STAYING ||
-        !hte_is_sure(manager)) {
+    if ((sweep->type == NULL && now_ms < sweep->next_ms) || sweep->asking ||
+        manager->presence != HTE_STAYING || !hte_is_sure(manager)) {
         return;
     }
     if (sweep->type == NULL) {
@@ -203,7 +218,8 @@ void hte_sweep_tick(struct hte_manager *manager)
     }
     for (; sweep->type != NULL; sweep->type = sweep->type->hh.next) {
         if (sweep->type->hosted && !sweep->type->has_moved &&
-            hte_can_remove(sweep->type) && visit_type(sweep, now_ms)) {
+            !hte_lacks_storage(sweep->type) && hte_can_remove(sweep->type) &&
+            visit_type(sweep, now_ms)) {
             return;
         }
         sweep->shard = 0;

@@ -27,7 +27,7 @@ const char *hte_why_invalid_storage(const ht_entity_storage *s)
         s->due == NULL) {
         return "storage needs open, read, write and due";
     }
-    return HTI_ASKS_MORE(s) ? "storage " HTI_NOT_ZEROED : NULL;
+    return NULL;
 }
 
 bool hte_is_assigned(ht_node *node, const char *type)

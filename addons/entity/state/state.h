@@ -363,7 +363,7 @@ struct hte_sweep {
     /* The next page begins after this id, if the shard still has this token. */
     char after[HTE_NAME_MAX + 1];
     uint64_t token;
-    bool listing;
+    bool asking; /* a request of the round is under way */
 };
 
 struct hte_manager {
@@ -715,7 +715,8 @@ enum hte_removal {
     HTE_TRIED, /* the next read shows the result */
     HTE_REMOVED,
     HTE_NEEDS_TOKEN,
-    HTE_NO_ROOM /* the store's disk is full */
+    HTE_NO_ROOM, /* the storage's disk is full */
+    HTE_REFUSED  /* by a right, a lock or a rule of the database */
 };
 
 /* An entity that is in memory, with or without an actor. */
@@ -735,6 +736,7 @@ struct hte_entity {
     bool forgotten;  /* its state was cleared on purpose, and not set since */
     bool swept;      /* it was loaded to delete its record */
     uint8_t removal; /* enum hte_removal */
+    uint32_t hash;   /* of the last record or piece that is stored */
     /* The bytes in `writing` are a piece, not a whole record. */
     bool appending;
     /* An earlier attempt at this write may still take effect. */

@@ -81,8 +81,7 @@ static void convert(const ProtobufCMessageDescriptor *type,
 static bool lacks(const ht_entity_storage *storage, enum hte_storage_op op)
 {
     return storage == NULL ||
-           (op >= HTE_DO_REMOVE && storage != &hte_kv_storage &&
-            storage != &hte_memory_storage) ||
+           (op >= HTE_DO_REMOVE && !hte_abilities_of(storage).remove) ||
            (op == HTE_DO_APPEND && storage->append == NULL) ||
            (op == HTE_DO_CHECK && storage->check == NULL) ||
            (op == HTE_DO_IDS && storage->list == NULL);
@@ -127,12 +126,12 @@ void hte_storage_call(const ht_entity_type *type,
                       (uint32_t)record->number, done, arg);
         break;
     case HTE_DO_REMOVE:
-        (storage == &hte_kv_storage ? hte_kv_remove : hte_memory_remove)(
-            type->storage_arg, self, shard, record, done, arg);
+        storage->more->remove(type->storage_arg, self, shard, record, done,
+                              arg);
         break;
     case HTE_DO_FORGOTTEN:
-        (storage == &hte_kv_storage ? hte_kv_forgotten : hte_memory_forgotten)(
-            type->storage_arg, self, shard, record, done, arg);
+        storage->more->forgotten(type->storage_arg, self, shard, record, done,
+                                 arg);
         break;
     case HTE_DO_JSON:
         convert(type->state, record->data, done, arg);

@@ -630,12 +630,12 @@ static void finish_remove(const struct request *request, const void *output)
  * earlier token.  A record of the entity's next life has a higher one, so a
  * late copy of this request cannot delete it.  The transaction adds nothing, so
  * a full store accepts it. */
-void hte_kv_remove(void *storage,
-                   ht_actor *self,
-                   const ht_entity_shard *shard,
-                   const ht_entity_record *record,
-                   ht_entity_done_fn done,
-                   void *arg)
+static void on_remove(void *storage,
+                      ht_actor *self,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg)
 {
     struct request request = {.method = "Txn",
                               .output = &hardtack__kv__txn_reply__descriptor,
@@ -755,12 +755,12 @@ static void on_list(void *store,
               arg);
 }
 
-void hte_kv_forgotten(void *storage,
-                      ht_actor *self,
-                      const ht_entity_shard *shard,
-                      const ht_entity_record *record,
-                      ht_entity_done_fn done,
-                      void *arg)
+static void on_forgotten(void *storage,
+                         ht_actor *self,
+                         const ht_entity_shard *shard,
+                         const ht_entity_record *record,
+                         ht_entity_done_fn done,
+                         void *arg)
 {
     char prefix[HTE_KEY_MAX];
 
@@ -768,9 +768,13 @@ void hte_kv_forgotten(void *storage,
               record->id, (uint32_t)record->number, done, arg);
 }
 
+static const struct ht_entity_storage_more more = {
+    .of = &hte_kv_storage, .remove = on_remove, .forgotten = on_forgotten};
+
 const ht_entity_storage hte_kv_storage = {.open = on_open,
                                           .read = on_read,
                                           .write = on_write,
                                           .due = on_due,
                                           .append = on_append,
-                                          .list = on_list};
+                                          .list = on_list,
+                                          .more = &more};

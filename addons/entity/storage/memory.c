@@ -259,12 +259,12 @@ static void on_append(void *storage,
 }
 
 /* This storage answers at once, so no write and no deletion can come late. */
-void hte_memory_remove(void *storage,
-                       ht_actor *self,
-                       const ht_entity_shard *shard,
-                       const ht_entity_record *record,
-                       ht_entity_done_fn done,
-                       void *arg)
+static void on_remove(void *storage,
+                      ht_actor *self,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg)
 {
     struct shelf *shelf = shelf_get(storage, shard);
     struct row *row = NULL;
@@ -284,12 +284,12 @@ void hte_memory_remove(void *storage,
     done(arg, HT_OK, NULL, 0);
 }
 
-void hte_memory_forgotten(void *storage,
-                          ht_actor *self,
-                          const ht_entity_shard *shard,
-                          const ht_entity_record *record,
-                          ht_entity_done_fn done,
-                          void *arg)
+static void on_forgotten(void *storage,
+                         ht_actor *self,
+                         const ht_entity_shard *shard,
+                         const ht_entity_record *record,
+                         ht_entity_done_fn done,
+                         void *arg)
 {
     struct shelf *shelf = shelf_get(storage, shard);
     size_t len = strlen(record->id), count = 0;
@@ -409,9 +409,13 @@ static void on_list(void *storage,
     free(page.records);
 }
 
+static const struct ht_entity_storage_more more = {
+    .of = &hte_memory_storage, .remove = on_remove, .forgotten = on_forgotten};
+
 const ht_entity_storage hte_memory_storage = {.open = on_open,
                                               .read = on_read,
                                               .write = on_write,
                                               .due = on_due,
                                               .append = on_append,
-                                              .list = on_list};
+                                              .list = on_list,
+                                              .more = &more};

@@ -8,6 +8,7 @@
 
 #include <hardtack/entity.h>
 
+#include "addons/entity/storage/removal.h"
 #include "addons/store/kv/request/system_keys.h"
 
 /* This storage keeps records in memory.  Its argument comes from
@@ -27,6 +28,7 @@ extern const ht_entity_storage hte_kv_storage;
 struct hte_abilities {
     bool own; /* the program has brought it */
     bool append, check, list;
+    bool remove; /* never for a storage that runs in a subprocess */
 };
 
 static inline struct hte_abilities
@@ -38,6 +40,8 @@ hte_abilities_of(const ht_entity_storage *storage)
         abilities.append = storage->append != NULL;
         abilities.check = storage->check != NULL;
         abilities.list = storage->list != NULL;
+        abilities.remove =
+            storage->more != NULL && storage->more->of == storage;
     }
     return abilities;
 }
@@ -61,26 +65,10 @@ enum hte_storage_op {
      * is no record, or one whose data says why the migration has failed.  Only
      * the agent of a process whose forms have notes carries this out. */
     HTE_DO_MIGRATE,
-    /* Only the built-in storages have the next two.  This one deletes the
-     * record with this id, number and was_due_ms.  It fails with HT_EEXIST if
-     * the token is outdated, if the record is another or has pieces, or if one
-     * of its writes could still be repeated under this token. */
+    /* removal.h describes these two. */
     HTE_DO_REMOVE,
-    /* Lists `number` ids after the id whose due time is HTE_DUE_FORGOTTEN. */
     HTE_DO_FORGOTTEN
 };
-/* The due time of a record that only waits for its deletion.  It never comes,
- * so the index of due times finds these records, but they delay no post. */
-#define HTE_DUE_FORGOTTEN ((uint64_t)INT64_MAX)
-
-typedef void hte_storage_fn(void *storage,
-                            ht_actor *self,
-                            const ht_entity_shard *shard,
-                            const ht_entity_record *record,
-                            ht_entity_done_fn done,
-                            void *arg);
-hte_storage_fn hte_kv_remove, hte_kv_forgotten, hte_memory_remove,
-    hte_memory_forgotten;
 
 /* Carries out a request with the code of the type, as a callback of self. */
 void hte_storage_call(const ht_entity_type *type,

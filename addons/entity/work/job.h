@@ -23,6 +23,7 @@ struct hte_job {
     bool clears;       /* it is `entities delete` */
     bool is_forgotten; /* the record only waits for its deletion */
     uint64_t due_ms;
+    uint64_t was_due_ms;  /* of the record that a purge has tried to delete */
     bool compared, equal; /* with the record that the entity has read */
     bool woken;           /* the job has started the entity's actor */
     /* The job is done when this version of the entity is stored.  It is 0 until

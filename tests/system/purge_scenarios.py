@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The deletion of forgotten entities' rows on a real PostgreSQL."""
+import re
+
+from data_scenarios import as_lines, imported, store_section
+from harness import contains, equal, scenario, until
+from harness.entities import Postgres, await_even_shards, run_load
+from postgres_scenarios import configuration, released_host, section, stale, states, tallies
+
+
+def ids(server, where="true"):
+    return sorted(key for key, in server.rows(f"SELECT id FROM hardtack_entity WHERE {where}"))
+
+
+def forget(node, keys, kind="tally"):
+    imported(node, kind, as_lines({key: {"n": 5} for key in keys}), "--replace")
+    for key in keys:
+        node.run("entities", "delete", f"{kind}/{key}")
+
+
+def purge(node, *words, kind="tally", code=0):
+    counts = node.run("entities", "purge", kind, "--json", *words, code=code).json()
+    return counts["deleted"], counts["refused"]
+
+
+def add(node, key):
+    return node.run("call", "tally/" + key, "Add").json()["n"]
+
+
+@scenario
+def a_second_round_stores_no_more(scene):
+    server = Postgres(scene)
+    node = tallies(scene, section(server.pooler()))
+    add(node, "stays")
+    for turn in "ab":
+        forget(node, [f"{turn}{n}" for n in range(5)])
+        for state in {"n": 1}, {}:
+            imported(node, "tally", as_lines({f"{turn}-emptied{n}": state for n in range(20)}), "--replace")
+        equal((purge(node), purge(node, "--empty")), ((5, 0), (20, 0)))
+        equal((ids(server), list(states(server)), stale(server)), (["stays"], ["stays"], {}))
+    equal((add(node, "stays"), add(node, "a0")), (2, 1))
+
+
+@scenario
+def rows_go_by_themselves_under_a_new_token(scene):
+    """The sweep begins with the first shards.  A host without JSON deletes the stale copies too."""
+    server = Postgres(scene)
+    node = tallies(scene, section(server.conninfo))
+    imported(node, "tally", as_lines({str(n): {"n": 1} for n in range(400)}))
+    node.stop()
+    node = tallies(scene, section(server.conninfo, more=""))
+    shard = "shard = " + server.sql("SELECT shard FROM hardtack_entity GROUP BY 1 HAVING count(*) > 2 ORDER BY 1 LIMIT 1").strip()
+    emptied, *forgotten = ids(server, shard)
+    forget(node, forgotten)
+    equal(sorted(stale(server)), forgotten)
+    # The next write is denied, so the shard takes a new token without waiting for an hour.
+    server.sql(f"UPDATE hardtack_shard SET token = 1 WHERE type = 'tally' AND {shard}")
+    imported(node, "tally", as_lines({emptied: {}}), "--replace")
+    until("the rows have gone", lambda: ids(server, shard) == [emptied])
+    equal(stale(server), {emptied: "stale"})
+
+
+@scenario
+def a_role_without_delete(scene):
+    server = Postgres(scene)
+    tallies(scene, section(server.conninfo)).stop()
+    server.sql("CREATE ROLE shop LOGIN; GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO shop;"
+               "GRANT DELETE ON hardtack_piece, hardtack_state TO shop")
+    node = tallies(scene, section(server.conninfo + " user=shop"))
+    forget(node, "abc")
+    equal((purge(node, code=1), add(node, "a"), purge(node, code=1)), ((0, 3), 1, (0, 2)))
+    grants = re.findall(r'HT-POSTGRES-NO-DELETE.*sql="(.*)"', node.log())
+    equal((grants, "permission denied" in node.log()), (["GRANT DELETE ON public.hardtack_entity TO shop"], False))
+    server.sql(grants[0])
+    until("the node has the right", lambda: node.run("entities", "purge", "tally", code=None).ok)
+    equal(ids(server), ["a"])
+
+
+@scenario
+def a_row_that_cannot_go_blocks_nothing(scene):
+    server = Postgres(scene)
+    node = tallies(scene, section(server.conninfo))
+    kept = ["broken", "referred", "skipped"]
+    forget(node, [*kept, "free"])
+    server.sql("""CREATE TABLE notes (id text COLLATE "C", type text COLLATE "C", FOREIGN KEY (id, type) REFERENCES hardtack_entity);
+        INSERT INTO notes VALUES ('referred', 'tally');
+        CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+          IF OLD.id = 'broken' THEN DELETE FROM missing; END IF;
+          IF OLD.id = 'skipped' THEN RETURN NULL; END IF;
+          RETURN OLD; END $$;
+        CREATE TRIGGER keep BEFORE DELETE ON hardtack_entity FOR EACH ROW EXECUTE FUNCTION keep()""")
+    equal((purge(node, code=1), ids(server)), ((1, 3), kept))
+    contains(node.log(), "HT-POSTGRES-FAILED")
+    equal([add(node, key) for key in kept], [1, 1, 1])
+    server.sql("DROP TABLE notes; DROP FUNCTION keep CASCADE")
+    forget(node, kept)
+    equal(purge(node), (3, 0))
+
+
+@scenario
+def a_restored_earlier_life_is_noticed(scene):
+    """The first backup has a tombstone with a greater number than the next life, and the second a state with the same number."""
+    server = Postgres(scene)
+    node = tallies(scene, section(server.conninfo, more=""))
+    forget(node, "a")
+    server.sql("CREATE TABLE backup AS TABLE hardtack_entity")
+    equal((purge(node), add(node, "a")), ((1, 0), 1))
+    server.sql("TRUNCATE hardtack_entity CASCADE; INSERT INTO hardtack_entity TABLE backup")
+    node.logged("lost changes of tally/a")
+    equal(add(node, "a"), 1)
+
+    imported(node, "tally", as_lines({"b": {"n": 7}}))
+    server.do("dump")
+    forget(node, "b")
+    equal((purge(node), add(node, "b")), ((1, 0), 1))
+    server.do("restore")
+    node.logged("lost changes of tally/b")
+    equal(add(node, "b"), 8)
+
+
+@scenario
+def beside_release_0_6_0(scene):
+    """The old host writes over tombstones and deleted rows.  Both hosts name the database in their code."""
+    program, plugin = released_host(scene, "1b3a5406")
+    server = Postgres(scene)
+    new = scene.node("new", "--load", f"{scene.plugin('entity')}:{server.conninfo}", config=configuration(scene, "new", store_section(scene)))
+    keys = [str(n) for n in range(24)]
+    forget(new, keys[:8], "row")
+    equal(purge(new, kind="row"), (8, 0))
+    forget(new, keys[8:], "row")
+    old = scene.node("old", "--connect", new.address(), "--load", f"{plugin}:{server.conninfo}", program=program)
+    await_even_shards([new, old], types=2)
+    run_load(new, "row/", 24, "Add", callers=8, calls=24)
+    forget(new, [f"gone{n}" for n in range(12)], "row")
+    old.stop()
+    purge(new, "--empty", kind="row")
+    equal((ids(server), {new.run("call", "row/" + key, "Get").json()["n"] for key in keys}), (sorted(keys), {1}))
+    equal("HT-ENTITY-RESTORED" in new.log() + old.log(), False)
