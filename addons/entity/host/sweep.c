@@ -175,6 +175,39 @@ static bool is_asleep(const struct hte_shard *shard)
     return true;
 }
 
+static void on_probed(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    struct hte_shard *shard = arg;
+
+    (void)self;
+    (void)revision;
+    shard->type->manager->sweep.asking = false;
+    if (err == HT_OK && is_served(shard) && is_asleep(shard)) {
+        hte_shard_lose(shard);
+        shard->type->manager->marked_shards = true;
+    }
+}
+
+/* A shard serves nothing until it has its new token.  So an empty transaction
+ * first shows that the store takes writes, which it does not with full disks.
+ */
+static void renew(struct hte_shard *shard)
+{
+    struct hte_manager *manager = shard->type->manager;
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char key[HTE_KEY_MAX];
+
+    if (manager->config.alone) {
+        hte_shard_lose(shard);
+        return;
+    }
+    manager->sweep.asking = true;
+    ht_kv_txn_if(&txn, hte_shard_key(key, shard->type->name, shard->number),
+                 shard->held);
+    ht_kv_commit_async(manager->self, manager->store, &txn, on_probed, shard,
+                       NULL);
+}
+
 /* Returns whether the round stays with its type until the next tick. */
 static bool visit_type(struct hte_sweep *sweep, uint64_t now_ms)
 {
@@ -193,7 +226,8 @@ static bool visit_type(struct hte_sweep *sweep, uint64_t now_ms)
         }
         if (shard->unswept == shard->held &&
             now_ms >= shard->opened_ms + sweep->renew_ms && is_asleep(shard)) {
-            hte_shard_lose(shard);
+            next_shard(sweep);
+            renew(shard);
             return true;
         }
     }
