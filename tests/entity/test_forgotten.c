@@ -200,12 +200,120 @@ TEST(test_a_post_of_a_moved_sender_is_not_done_again)
     CHECK(world.entries[2].begun == 1 && way_number(B) == 0);
 }
 
-TEST(test_another_storage_keeps_its_records)
+/* Node 1 keeps the post, because it has an old token for the receiver.  It does
+ * not notice that its lease is revoked, and that node 0 sends the post. */
+static void check_held_post(bool reads_anew)
+{
+    start(2);
+    CHECK_OK(move(A, ht_node_name(world_node(1))));
+    CHECK_OK(move(B, ht_node_name(world_node(0))));
+    world_run(4000);
+    world.nodes[1].blind_ms = UINT64_MAX;
+    hte_shard_lose(hte_shard_find(world.nodes[0].manager, B));
+    CHECK_OK(
+        CALL(1,
+             DEED(.post = POSTING(.to = TEXT(B),
+                                  .deed = DEED(.entry = 2, .forget = true))),
+             A));
+    world_run(200);
+    CHECK(world.entries[2].begun == 0);
+    world.leap_ms = 1;
+    CHECK_OK(
+        CALL(0,
+             MESSAGE(Hardtack__Kv__LeaseRequest, hardtack__kv__lease_request,
+                     .lease = world.nodes[1].manager->lease.id),
+             "hardtack.kv", .method = "LeaseRevoke"));
+    world_run(1500);
+    CHECK(world.entries[2].begun == 1 && change(WRITING(PURGE), B, ""));
+    CHECK(world.nodes[1].manager->pending_calls == 1);
+    world.short_pages = reads_anew;
+    world.delay_ms = 50;
+    world.nodes[1].blind_ms = 0;
+    world.nodes[1].is_behind = reads_anew;
+    world.nodes[1].cannot_renew = true;
+    world_run(3000);
+    world.nodes[1].cannot_renew = false;
+    world_run(20000);
+    CHECK(world.entries[2].begun == 1 && way_number(B) == 0);
+}
+
+TEST(test_a_held_post_is_dropped_when_the_map_catches_up)
+{
+    check_held_post(false);
+}
+
+/* The page with the receiver's token comes before that with the sender's. */
+TEST(test_a_held_post_waits_while_the_map_is_read_anew)
+{
+    check_held_post(true);
+}
+
+TEST(test_the_sweep_ends_no_entity_at_awake_max)
+{
+    prepare_one_shard();
+    world.type.awake_max = 1;
+    world.type.idle_ms = 100000;
+    world.renew_ms = 0;
+    world_start();
+    make_and_delete(A);
+    outage(5000);
+    world_run(5000);
+    CHECK_OK(CALL(0, DEED(.entry = 2), B));
+    world_run(65000);
+    CHECK(way_number(A) == 2 && count_of(0, B) == 1);
+    CHECK(world_metric("wakes_total") == 1);
+    world_run(100000 + 65000);
+    CHECK(way_number(A) == 0);
+}
+
+/* The first try must not take the record away under the entity's next write. */
+TEST(test_an_uncertain_deletion_is_fenced_when_the_disk_is_full)
 {
     uint64_t before;
 
     prepare_one_shard();
-    world.type.storage = &way_storage;
+    world.renew_ms = 0;
+    world_start();
+    make_and_delete(A);
+    world.keeps_copies = world.holds_back = true;
+    hte_shard_lose(hte_shard_find(world.nodes[0].manager, A));
+    world_run(2000);
+    before = token();
+    world.keeps_copies = false;
+    world.disk_full = true;
+    world_run(2000);
+    world.disk_full = false;
+    world_run(2000);
+    way_repeat();
+    CHECK(token() > before && way_number(A) == 2);
+    world.holds_back = false;
+    CHECK_OK(CALL(0, DEED(.entry = 2), A));
+    CHECK(last->page.count == 1);
+}
+
+TEST(test_a_shard_keeps_its_token_while_the_disk_is_full)
+{
+    prepare_one_shard();
+    world_start();
+    CHECK(change(WRITING(STATE), B, "\x0a\x01\x07"));
+    make_and_delete(A);
+    world.disk_full = true;
+    world_run(SWEPT_MS);
+    CHECK(count_of(0, B) == 1 && way_number(A) == 2);
+    world.disk_full = false;
+    world_run(SWEPT_MS);
+    CHECK(way_number(A) == 0);
+}
+
+TEST(test_another_storage_keeps_its_records)
+{
+    static ht_entity_storage wrapper;
+    uint64_t before;
+
+    wrapper = way_storage;
+    wrapper.more = hte_memory_storage.more;
+    prepare_one_shard();
+    world.type.storage = &wrapper;
     world_start();
     make_and_delete(A);
     before = token();
@@ -222,6 +330,8 @@ TEST(test_a_type_that_has_moved_waits_for_a_purge)
         &(ht_kv_event){.kind = HT_KV_PUT, .key = HTE_PREFIX "diary/moved"});
     make_and_delete(A);
     world_run(SWEPT_MS);
+    CHECK(count_of(0, A) == 0 &&
+          world.nodes[0].manager->types->entities->due_ms == 0);
     CHECK(way_number(A) == 2 && change(WRITING(PURGE), A, ""));
 }
 

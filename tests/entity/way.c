@@ -221,10 +221,15 @@ static bool find_changes(struct trip *trip, const ChangesRequest *request)
            sim_now(world.sim) >= trip->record.due_ms;
 }
 
+static bool is_on_record(const TxnRequest *txn)
+{
+    return txn->n_conditions > 1 &&
+           hts_kv_is_record_key(txn->conditions[1]->key);
+}
+
 static void keep_copy(const TxnRequest *txn)
 {
-    if (txn->n_conditions > 1 &&
-        hts_kv_is_record_key(txn->conditions[1]->key)) {
+    if (is_on_record(txn)) {
         assert(copies_count < sizeof(copies) / sizeof(copies[0]));
         copies[copies_count++] = hte_letter_pack(HTE_STATE, &txn->base);
     }
@@ -249,11 +254,20 @@ void way_repeat(void)
 
 static bool do_request(struct trip *trip, void *input)
 {
-    if (world.keeps_copies &&
-        trip->method->command == HARDTACK__KVLOG__COMMAND__OP_TXN) {
+    bool is_txn = trip->method->command == HARDTACK__KVLOG__COMMAND__OP_TXN;
+
+    if (world.keeps_copies && is_txn) {
         keep_copy(input);
     }
-    if (trip->method->command != 0) {
+    if (world.short_pages &&
+        trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_RANGE) {
+        ((RangeRequest *)input)->limit = 1;
+    }
+    if (world.disk_full && is_txn) {
+        (void)hts_kv_refuse(&kv->answer, HTI_KV_DISK_FULL, "no room");
+    } else if (world.holds_back && is_txn && is_on_record(input)) {
+        (void)hts_kv_refuse(&kv->answer, HTI_KV_UNKNOWN, "no answer");
+    } else if (trip->method->command != 0) {
         apply(trip->method->command, input);
     } else if (trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES) {
         return find_changes(trip, input);
@@ -293,7 +307,12 @@ static ht_err from_store(ht_actor *self, void *arg)
     struct trip *trip = arg;
     const struct hti_bytes *out = &trip->out;
 
-    if (out->len > 0 && out->data[0] == HTI_KV_DONE) {
+    if (world.nodes[trip->from->index].is_behind &&
+        trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES) {
+        world.nodes[trip->from->index].is_behind = false;
+        (void)ht_reply_error(self, trip->call, HT_EFAILED,
+                             "compacted: too old");
+    } else if (out->len > 0 && out->data[0] == HTI_KV_DONE) {
         (void)ht_reply_ok(self, trip->call, out->data + 1, out->len - 2);
     } else {
         (void)ht_reply_error(self, trip->call, HT_EFAILED,
@@ -870,8 +889,10 @@ static bool is_due(const struct trip *trip)
          trip->method->command == HARDTACK__KVLOG__COMMAND__OP_KEEP_ALIVE);
     bool is_listing = trip->method != NULL && trip->arrive != NULL &&
                       trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_RANGE;
+    bool is_renewal = is_news && trip->method->command != 0;
 
     return trip->at_ms <= now_ms &&
+           (!is_renewal || !world.nodes[trip->from->index].cannot_renew) &&
            (!is_listing || !world.nodes[trip->from->index].cannot_list) &&
            world.nodes[trip->from->index].stalled_ms <= now_ms &&
            (!is_news || world.nodes[trip->from->index].blind_ms <= now_ms);

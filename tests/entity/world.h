@@ -41,6 +41,8 @@ struct world {
         uint64_t cut_off_ms;    /* from the store, until then */
         uint64_t stalled_ms;    /* its requests and their answers wait */
         uint64_t blind_ms;      /* only those about its lease and changes do */
+        bool is_behind;         /* its next Changes is refused as compacted */
+        bool cannot_renew;      /* its keep-alives wait */
         bool cannot_list;       /* its requests for a Range wait */
         uint64_t no_storage_ms; /* way_storage fails its requests until then, */
         bool storage_hangs;     /* or never answers them */
@@ -67,7 +69,10 @@ struct world {
     uint64_t commands;   /* of the store, without those about leases */
     uint64_t pieces;     /* that way_storage has compared with their entity */
     bool keeps_copies;   /* of the transactions on records; see way_repeat() */
-    bool cannot_wake;    /* diaries fail in init */
+    bool holds_back;  /* those transactions get no answer, and are not done */
+    bool disk_full;   /* the store refuses all transactions */
+    bool short_pages; /* a Range returns one key */
+    bool cannot_wake; /* diaries fail in init */
     const Deed *in_init; /* what they change in init; may be NULL */
     bool cured;          /* they obey no `crash` or `refuse` */
     unsigned crashes;
