@@ -226,7 +226,7 @@ static bool write_when_caught_up(struct asked *asked, ht_bytes bytes)
     void *copy = hti_arena_alloc(asked->arena, bytes.len);
     ht_err err = HT_ENOMEM;
 
-    if (copy != NULL) {
+    if (copy != NULL && bytes.data != NULL) {
         asked->copy =
             (ht_bytes){memcpy(copy, bytes.data, bytes.len), bytes.len};
         err = member->log_ops->read(member->log, on_caught_up, asked);
