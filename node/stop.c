@@ -27,9 +27,6 @@
 /* The actors that end last may need each other, but other nodes may also keep
  * them busy for ever.  They get this long to become idle together. */
 #define LAST_MS 2000
-/* The work of ht_set_brief_work() gets this long, so that a node which only
- * ticks still stops within a second. */
-#define BRIEF_MS 800
 /* Step 4 keeps this share of the drain's time, since entities are saved in it.
  */
 #define RELEASE_SHARE 8
@@ -123,17 +120,6 @@ static ht_err await_work(struct stop *s, unsigned whose, uint64_t until_ms)
     return await(s, HTI_WORK_ANY | whose, until_ms);
 }
 
-/* Waits for work that may never end, for at most a quarter of the step. */
-static ht_err await_briefly(struct stop *s,
-                            unsigned kind,
-                            uint32_t most_ms,
-                            uint64_t until_ms)
-{
-    return await(s, HTI_WORK_ANY | kind,
-                 ht_now_ms(s->node) +
-                     MIN(most_ms, hti_stop_left_ms(s->node, until_ms) / 4));
-}
-
 /* ---- the steps ---------------------------------------------------------- */
 
 /* Takes the steps 1 and 2.  The entities come before the parts, whose code they
@@ -170,8 +156,12 @@ static ht_err finish(struct stop *s, uint64_t until_ms)
     (void)hti_stop_wait(s->server, has_answered_in_subprocesses, s->node,
                         until_ms - hti_stop_left_ms(s->node, until_ms) / 4);
     hti_stop_hooks_run(s->server, HT_STOP_FINISH, until_ms);
-    (void)await_briefly(s, HTI_WORK_OF_LAST, LAST_MS, until_ms);
-    if (await_briefly(s, HTI_WORK_BRIEF, BRIEF_MS, until_ms) != HT_OK) {
+    (void)await(s, HTI_WORK_ANY | HTI_WORK_OF_LAST,
+                ht_now_ms(s->node) +
+                    MIN(LAST_MS, hti_stop_left_ms(s->node, until_ms) / 4));
+    if (await(s, HTI_WORK_ANY | HTI_WORK_BRIEF,
+              ht_now_ms(s->node) + hti_work_grace_ms(s->node, until_ms)) !=
+        HT_OK) {
         hti_work_log_cut(s->node, HTI_WORK_BRIEF);
     }
     err = await_work(s, 0, until_ms);

@@ -262,7 +262,7 @@ TEST(test_a_timer_that_calls_an_entity_does_not_hold_its_only_host)
     (void)spawn(&ticker);
     ht_sim_run(sim, 100);
     CHECK(finished > 0);
-    CHECK(drain_ms(node, 0) < 1000);
+    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
 }
 
 static ht_err cast_to_cart(ht_actor *self, const ht_event *event)
@@ -320,7 +320,7 @@ static ht_err start_writes(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-TEST(test_endless_writes_from_init_add_less_than_a_second)
+TEST(test_endless_writes_from_init_get_only_the_grace)
 {
     static const ht_behavior writer = {.init = start_writes};
 
@@ -334,7 +334,7 @@ TEST(test_endless_writes_from_init_add_less_than_a_second)
 
 static void write_for_a_while(ht_actor *self, void *arg)
 {
-    writes_until_ms = ht_sim_now_ms(sim) + 400;
+    writes_until_ms = ht_sim_now_ms(sim) + 3000;
     write_on(self, HT_OK, 0, arg);
 }
 
