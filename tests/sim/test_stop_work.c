@@ -262,7 +262,7 @@ TEST(test_a_timer_that_calls_an_entity_does_not_hold_its_only_host)
     (void)spawn(&ticker);
     ht_sim_run(sim, 100);
     CHECK(finished > 0);
-    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
+    CHECK(drain_ms(node, 0) < 1000);
 }
 
 static ht_err cast_to_cart(ht_actor *self, const ht_event *event)
@@ -328,7 +328,7 @@ TEST(test_endless_writes_from_init_get_only_the_grace)
     node = ht_sim_node(sim, 1);
     (void)spawn(&writer);
     ht_sim_run(sim, 100);
-    CHECK(drain_ms(node, 0) < 1000);
+    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
     assert_int_equal(finished, 0);
 }
 
