@@ -609,14 +609,16 @@ static int run_load(size_t count)
                         .weak_cookie = true,
                         .fast_kdf = true,
                         .threads = 1};
-    ht_gateway_config web = {.address = "127.0.0.1",
-                             .port = HT_PORT_ANY,
-                             .connections_max = 1u << 20,
-                             .connections_per_address_max = 1u << 20,
-                             /* These clients acknowledge nothing. */
-                             .resume_bytes_total_max = 1u << 30,
-                             .public_targets = public,
-                             .public_targets_count = 1};
+    ht_gateway_config web = {
+        .address = "127.0.0.1",
+        .port = HT_PORT_ANY,
+        .connections_max = 1u << 20,
+        .connections_per_address_max = 1u << 20,
+        /* These clients are silent, and acknowledge nothing. */
+        .idle_ms = 600000,
+        .resume_bytes_total_max = 1u << 30,
+        .public_targets = public,
+        .public_targets_count = 1};
     double one_s, one_cpu, burst_s, burst_cpu, client_s, resumed;
     ht_gateway *gateway = NULL;
     ht_node *node = NULL;
