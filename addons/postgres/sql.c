@@ -162,15 +162,26 @@
     "  WHEN n IN (SELECT n FROM valid) THEN 'exists' ELSE 'denied' END"        \
     "  FROM r ORDER BY n"
 
-/* The two fields of a struct htp_deleting. */
+/* The table of the JSON copies, or NULL.  The search_path may lead to that of
+ * another installation, which has its own hardtack_entity beside it. */
+#define OWN_COPIES                                                             \
+    "(SELECT s.oid::regclass FROM pg_class s"                                  \
+    "  WHERE s.oid = to_regclass('hardtack_state') AND NOT EXISTS ("           \
+    "    SELECT FROM pg_class WHERE relname = 'hardtack_entity'"               \
+    "      AND relnamespace = s.relnamespace"                                  \
+    "      AND oid <> to_regclass('hardtack_entity')))"
+
+/* The two fields of a struct htp_deleting.  A DELETE with a condition also
+ * needs SELECT, which a host without JSON may lack on the copies. */
 #define DELETING                                                               \
-    "to_regclass('hardtack_state')::text, (SELECT 'GRANT DELETE ON '"          \
-    "    || string_agg("                                                       \
+    OWN_COPIES                                                                 \
+    "::text, (SELECT 'GRANT ' || string_agg(DISTINCT p, ', ')"                 \
+    "    || ' ON ' || string_agg(DISTINCT"                                     \
     "      (pg_identify_object('pg_class'::regclass, t, 0)).identity,"         \
     "      ', ') || ' TO ' || quote_ident(current_user)"                       \
-    "  FROM unnest(ARRAY[to_regclass('hardtack_entity'),"                      \
-    "    to_regclass('hardtack_state')]) t"                                    \
-    "  WHERE NOT has_table_privilege(t, 'DELETE'))"
+    "  FROM unnest(ARRAY[to_regclass('hardtack_entity'), " OWN_COPIES "]) t,"  \
+    "    unnest(ARRAY['DELETE', 'SELECT']) p"                                  \
+    "  WHERE NOT has_table_privilege(t, p))"
 
 /* A restore of a dump makes the tables anew, empties them, or at least inserts
  * the label again.  A restore of the files, and a failover, lead to a server

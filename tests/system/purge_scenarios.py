@@ -77,6 +77,35 @@ def a_role_without_delete(scene):
 
 
 @scenario
+def the_grant_is_enough_for_a_role_without_json(scene):
+    server = Postgres(scene)
+    tallies(scene, section(server.conninfo)).stop()
+    server.sql("CREATE ROLE shop LOGIN; GRANT ALL ON hardtack_shard, hardtack_entity, hardtack_piece TO shop")
+    node = tallies(scene, section(server.conninfo + " user=shop", more=""))
+    forget(node, "a")
+    equal(purge(node, code=1), (0, 1))
+    node.stop()
+    server.sql(re.search(r'HT-POSTGRES-NO-DELETE.*sql="(.*)"', node.log())[1])
+    node = tallies(scene, section(server.conninfo + " user=shop", more=""))
+    equal(purge(node), (1, 0))
+
+
+@scenario
+def the_copies_of_another_installation_stay(scene):
+    """The node's own schema has no hardtack_state, so its search_path leads to the one in public."""
+    server = Postgres(scene)
+    server.sql("CREATE ROLE shop LOGIN SUPERUSER; CREATE SCHEMA shop")
+    own = section(server.conninfo + " user=shop", more="")
+    tallies(scene, own).stop()
+    other = tallies(scene, section(server.conninfo))
+    add(other, "a")
+    other.stop()
+    node = tallies(scene, own)
+    forget(node, "a")
+    equal((purge(node), ids(server), list(states(server))), ((1, 0), ["a"], ["a"]))
+
+
+@scenario
 def a_row_that_cannot_go_blocks_nothing(scene):
     server = Postgres(scene)
     node = tallies(scene, section(server.conninfo))
