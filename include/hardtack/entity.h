@@ -694,8 +694,11 @@ typedef struct ht_entity_storage {
                  uint32_t limit,
                  ht_entity_done_fn done,
                  void *done_arg);
-    /* Only Hardtack's own storages set this.  Leave it NULL. */
-    const struct ht_entity_storage_more *more;
+    __extension__ union {
+        uint64_t reserved[1]; /* must be zero */
+        /* Only Hardtack's own storages set this. */
+        const struct ht_entity_storage_more *more;
+    };
 } ht_entity_storage;
 
 /** Describes the states of a type to a storage that keeps copies of them as
