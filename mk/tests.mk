@@ -127,7 +127,7 @@ symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## tests: only ht_ symbols a
 	$(Q)! $(NM) -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ipsv]\?_' -e '^hardtack__' -e '^raft_'
 	$(Q)! $(NM) -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
 	$(Q)! $(NM) -g --defined-only $(TEST_A) | awk 'NF == 3 {print $$3}' | grep -v '^ht_'
-	$(Q)! $(NM) -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
+	$(Q)! $(NM) -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^ht[a-z]_' -e '^gw_' -e '^raft_'
 
 # Optimising a test would take longer than it runs.  The simulations and the models run for long.
 $(addsuffix .o,$(filter-out %_sim %model $(BUILD)/tests/sim/%,$(TESTS))): private override CFLAGS += -O0
