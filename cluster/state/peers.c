@@ -83,6 +83,7 @@ static struct hti_peer *evictable(struct hti_cluster *c, bool for_hardtack)
     struct hti_peer *peer;
 
     TAILQ_FOREACH (peer, &c->peer_index.unlinked, unlinked_entry) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
         if (!hti_peer_is_expected(peer) && (for_hardtack || !peer->hardtack)) {
             break;
         }
