@@ -651,7 +651,9 @@ static void on_remove(void *storage,
                   shard->token);
     t.conditions[t.request.n_conditions - 1].is = HARDTACK__KV__RELATION__LESS;
     add_del(&t, t.keys[1], HARDTACK__KV__DEL_REQUEST__WHAT_KEY);
-    add_index(&t, shard, record);
+    add_index(&t, shard,
+              &(ht_entity_record){.id = record->id,
+                                  .was_due_ms = record->was_due_ms});
     send_request(storage, self, &request, &t.request.base);
 }
 
