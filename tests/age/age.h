@@ -10,8 +10,8 @@
  *
  * A round runs the body `count` times with ever new names, lets a month pass,
  * and runs it once more.  The second round must add no bytes to the heap, which
- * also holds the simulated disks.  Entities have their rows in tests/entity,
- * and the Python package in tests/python/test_age.py. */
+ * also holds the simulated disks.  The Python package has its rows in
+ * tests/python/test_age.py. */
 #ifndef TESTS_AGE_AGE_H
 #define TESTS_AGE_AGE_H
 
