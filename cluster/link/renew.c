@@ -61,7 +61,7 @@ static bool close_outdated(struct hti_link *link,
 
     pthread_mutex_lock(&link->gate);
     TAILQ_FOREACH (conn, &link->conns, entry) {
-        if (conn->is_outdated && conn != except) {
+        if (conn != except && conn->is_outdated) {
             conn->io->close(conn->io_arg, HT_ENOCONN);
             found = true;
         }
