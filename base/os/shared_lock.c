@@ -6,12 +6,15 @@
  * least one of the two threads sees the other. */
 #include "base/os/shared_lock.h"
 
+#include <sys/param.h>
+
 /* All threads begin with the first slot.  One that finds its slot in use moves
  * on, so threads that read at the same time soon have different ones. */
 static _Thread_local unsigned own_slot;
 
 bool hti_lock_init(struct hti_lock *lock)
 {
+    lock->reads_left = HTI_LOCK_SHARED_AFTER;
     return pthread_mutex_init(&lock->mutex, NULL) == 0;
 }
 
@@ -30,12 +33,15 @@ static void end_sharing(struct hti_lock *lock)
             hti_spin_pause(++tries);
         }
     }
+    if (tries >= HTI_SPIN_TRIES_PER_YIELD) {
+        lock->reads_left = HTI_LOCK_SHARED_AFTER_STALL;
+    }
 }
 
 void hti_lock(struct hti_lock *lock)
 {
     pthread_mutex_lock(&lock->mutex);
-    lock->reads = 0;
+    lock->reads_left = MAX(lock->reads_left, HTI_LOCK_SHARED_AFTER);
     if (atomic_load(&lock->is_shared)) {
         end_sharing(lock);
     }
@@ -70,7 +76,7 @@ struct hti_spin *hti_lock_read(struct hti_lock *lock)
         }
     }
     pthread_mutex_lock(&lock->mutex);
-    if (++lock->reads == HTI_LOCK_SHARED_AFTER) {
+    if (lock->reads_left > 0 && --lock->reads_left == 0) {
         atomic_store(&lock->is_shared, true);
     }
     return NULL;

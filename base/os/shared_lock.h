@@ -18,9 +18,12 @@
 #include "base/os/spin.h"
 
 #define HTI_LOCK_SLOTS 64
-/* So many reads in a row pay for the wait of the next writer, which takes
- * milliseconds if a reader has lost its core. */
+/* So many reads in a row pay for the wait of the next writer. */
 #define HTI_LOCK_SHARED_AFTER 32768
+/* If a writer has waited for a reader that had lost its core, there are more
+ * busy threads than cores.  Sharing then costs each writer several time slices,
+ * so the lock stays a mutex for so many reads. */
+#define HTI_LOCK_SHARED_AFTER_STALL (256 * HTI_LOCK_SHARED_AFTER)
 
 /* The gaps give each part a cache line of its own. */
 struct hti_lock {
@@ -32,7 +35,7 @@ struct hti_lock {
     _Atomic bool is_shared;
     char gap_after[128];
     pthread_mutex_t mutex;
-    unsigned reads; /* It counts the reads since the last writer. */
+    unsigned reads_left; /* The lock becomes shared when it reaches 0. */
 };
 
 /* The bytes of the lock must be zero.  Returns false if memory is short. */

@@ -12,7 +12,7 @@
 static void share_soon(struct hti_lock *lock)
 {
     hti_lock_long_read(lock);
-    lock->reads = HTI_LOCK_SHARED_AFTER - between(1, 2);
+    lock->reads_left = between(1, 2);
     hti_unlock(lock);
 }
 
