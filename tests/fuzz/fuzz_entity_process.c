@@ -112,15 +112,18 @@ static void offer(const char *name, uint32_t version)
     struct hti_bytes out = hte_wire_begin(HTE_WIRE_OFFER);
 
     hti_put_u64(&out, HTE_WIRE_VERSION);
-    hte_put_offer(&out, &(struct hte_wire_offer){
-                            .spec = {.actor.name = name,
-                                     .version = version,
-                                     .shards = 1,
-                                     .idle_ms = 200,
-                                     .awake_max = 3,
-                                     .interleave = interleave},
-                            .storage = {own_storage, true, true, true},
-                            .service = input});
+    hte_put_offer(&out,
+                  &(struct hte_wire_offer){.spec = {.actor.name = name,
+                                                    .version = version,
+                                                    .shards = 1,
+                                                    .idle_ms = 200,
+                                                    .awake_max = 3,
+                                                    .interleave = interleave},
+                                           .storage = {.own = own_storage,
+                                                       .append = true,
+                                                       .check = true,
+                                                       .list = true},
+                                           .service = input});
     send_record(process, &out);
 }
 
