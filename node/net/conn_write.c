@@ -180,7 +180,8 @@ static const void *next_record(const struct iovec *iov,
 
 /* Encrypts until the sink is full.  Returns the number of bytes; -1: TLS
  * failed. */
-static ssize_t encrypt(struct hti_conn *conn, struct iovec *iov, unsigned count)
+static ssize_t
+encrypt_output(struct hti_conn *conn, struct iovec *iov, unsigned count)
 {
     const struct hti_sink *sink = &conn->loop->cipher;
     ssize_t total = 0;
@@ -221,7 +222,7 @@ static enum hti_flushed flush_tls(struct hti_conn *conn)
         if (count <= 0) {
             return count == 0 ? HTI_FLUSH_DONE : HTI_FLUSH_FAILED;
         }
-        n = encrypt(conn, iov, (unsigned)count);
+        n = encrypt_output(conn, iov, (unsigned)count);
         if (n < 0) {
             conn->loop->cipher.len = 0;
             errno = EPROTO;
