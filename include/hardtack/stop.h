@@ -63,8 +63,9 @@ HT_API ht_err ht_stop_await(ht_node *node,
  * self.  It is for long polls, and for requests that their callers repeat
  * elsewhere. */
 HT_API void ht_set_background(ht_actor *self, bool on);
-/** While this is on, a drain waits for self for the length of its grace, after
- * the node's other work is done.  It is for work that may or may not cease. */
+/** While this is on, self delays HT_STOP_RETIRE only briefly, for one grace.
+ * The drain then gives it the time that is left, and succeeds even if that runs
+ * out.  It is for work that may or may not cease. */
 HT_API void ht_set_brief_work(ht_actor *self, bool on);
 
 /** How long a drain should wait for a call. */

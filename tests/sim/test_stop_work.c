@@ -320,16 +320,28 @@ static ht_err start_writes(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-TEST(test_endless_writes_from_init_get_only_the_grace)
+static void write_from_init_for(uint32_t ms)
 {
     static const ht_behavior writer = {.init = start_writes};
 
-    writes_until_ms = UINT64_MAX;
+    writes_until_ms = ht_sim_now_ms(sim) + ms;
     node = ht_sim_node(sim, 1);
     (void)spawn(&writer);
     ht_sim_run(sim, 100);
-    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
+}
+
+TEST(test_endless_writes_from_init_fail_no_drain)
+{
+    write_from_init_for(UINT32_MAX);
+    assert_in_range(drain_ms(node, 4000), 4000, 4000 + QUICK_MS);
     assert_int_equal(finished, 0);
+}
+
+TEST(test_writes_from_init_get_all_of_the_time)
+{
+    write_from_init_for(9500);
+    CHECK(drain_ms(node, 10000) < 10000);
+    assert_int_equal(finished, 1);
 }
 
 static void write_for_a_while(ht_actor *self, void *arg)
