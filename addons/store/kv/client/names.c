@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names.c - claims, releases and finds global names, which are actor names that
+/* names.c - claims and releases global names, which are actor names that
  * are unique in the cluster.  Each name is a key in the key-value store.  The
  * key is bound to the lease of the node that has claimed the name, so it
  * disappears when that lease ends.
@@ -22,11 +22,11 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "addons/store/kv/client/finder.h"
 #include "addons/store/kv/client/local_lease.h"
-#include "addons/store/kv/front/reach.h"
+#include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/messages.h"
 #include "base/data/table.h"
-#include "base/text/utf8.h"
 
 #define LEASE_DEFAULT_MS 10000u
 /* A node that stops waits this long for the store to release its names.  It
@@ -41,7 +41,6 @@
 typedef Hardtack__Kv__Names_Service Names;
 typedef Hardtack__Kv__ClaimRequest ClaimRequest;
 typedef Hardtack__Kv__ClaimReply ClaimReply;
-typedef Hardtack__Kv__NameRecord NameRecord;
 
 enum name_state {
     NAME_WAITING,  /* waiting for the lease */
@@ -79,7 +78,7 @@ struct names {
     ht_node *node;
     ht_actor *self;
     ht_stub *store;
-    struct finding *findings; /* that wait for the store */
+    struct hts_kv_finder finder;
     struct name *all, *watched;
     /* A list for each state, so that a tick passes no name that is held. */
     struct name *in_state[NAME_STATES];
@@ -90,18 +89,6 @@ struct names {
     bool has_retired; /* The node stops, and starts no more singletons. */
     char store_name[65];
 };
-
-bool hts_kv_global_name_valid(const char *name, size_t max)
-{
-    size_t len = strlen(name);
-
-    return len > 0 && len <= max && hti_utf8_printable(name, len);
-}
-
-static void key_of(const char *name, char ret[300])
-{
-    (void)snprintf(ret, 300, "%s%s", HTI_KV_NAMES_PREFIX, name);
-}
 
 static bool is_wanted(const struct name *name)
 {
@@ -136,20 +123,13 @@ static void set_state(struct name *name, enum name_state state)
     DL_APPEND(name->names->in_state[state], name);
 }
 
-/* Nobody sends to the runner of a singleton. */
-static bool is_of_runner(const char *text)
-{
-    const char *suffix = strrchr(text, HTI_KV_RUNNER_SUFFIX[0]);
-
-    return suffix != NULL && strcmp(suffix, HTI_KV_RUNNER_SUFFIX) == 0;
-}
-
 static void announce(struct name *name)
 {
     struct names *names = name->names;
     ht_err err = HT_EBUSY;
 
-    if (is_of_runner(name->text)) {
+    /* Nobody sends to the runner of a singleton. */
+    if (hts_kv_name_is_of_runner(name->text)) {
         return;
     }
     if (names->announced < ANNOUNCED_MAX) {
@@ -256,9 +236,9 @@ static void on_given_back(const SwapReply *reply, void *arg)
 static void give_back(struct name *name)
 {
     SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
-    char key[300];
+    char key[HTI_KV_NAME_KEY_SIZE];
 
-    key_of(name->text, key);
+    hts_kv_name_key(name->text, key);
     request.key = key;
     if (name->token != 0) {
         request.expected_case =
@@ -322,28 +302,6 @@ static void drop(struct name *name)
 
 static void claim(struct name *name);
 
-static bool
-read_actor(struct names *names, ProtobufCBinaryData bytes, ht_ref *ret_ref)
-{
-    ht_reader reader = ht_reader_block(bytes.data, bytes.len);
-
-    *ret_ref = ht_read_ref(&reader, names->node);
-    return ht_read_end(&reader) == HT_OK;
-}
-
-/* Returns whether a process of this node has ended without releasing the name.
- * The node's name in the record would not tell, since another node may have had
- * that name.  The ref has the node's instance id. */
-static bool is_abandoned(struct names *names, const NameRecord *record)
-{
-    ht_node *node = names->node;
-    ht_ref ref;
-
-    return ht_is_subprocess(node) && read_actor(names, record->actor, &ref) &&
-           strcmp(ht_ref_node_name(node, ref), ht_node_name(node)) == 0 &&
-           !ht_is_alive(node, ref);
-}
-
 static void on_cleared(const SwapReply *reply, void *arg)
 {
     struct name *name = arg;
@@ -363,9 +321,9 @@ static void on_cleared(const SwapReply *reply, void *arg)
 static void clear(struct name *name, const KeyValue *kv)
 {
     SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
-    char key[300];
+    char key[HTI_KV_NAME_KEY_SIZE];
 
-    key_of(name->text, key);
+    hts_kv_name_key(name->text, key);
     request.key = key;
     request.expected_case =
         HARDTACK__KV__SWAP_REQUEST__EXPECTED_EXPECT_REVISION;
@@ -400,7 +358,7 @@ static void on_holder(struct name *name, const KeyValue *kv)
         reply.node = record->node;
     }
     if (record != NULL && name->state == NAME_CLAIMING &&
-        is_abandoned(name->names, record)) {
+        hts_kv_name_is_abandoned(name->names->node, record)) {
         clear(name, kv);
     } else {
         answer(name, &reply);
@@ -486,14 +444,14 @@ static void claim(struct name *name)
 {
     struct names *names = name->names;
     SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
-    char key[300];
+    char key[HTI_KV_NAME_KEY_SIZE];
 
     if (!make_value(name)) {
         refuse(name, HT_EFAILED, "it has no address");
         forget(name);
         return;
     }
-    key_of(name->text, key);
+    hts_kv_name_key(name->text, key);
     request.key = key;
     request.expected_case =
         HARDTACK__KV__SWAP_REQUEST__EXPECTED_EXPECT_REVISION;
@@ -582,14 +540,14 @@ static void on_claim(Names *service,
         ht_fail(data, HT_EARGS, "bad_request: a name has 1 to 255 bytes");
         return;
     }
-    if (!read_actor(names, in->actor, &ref) ||
+    if (!hts_kv_name_read_actor(names->node, in->actor, &ref) ||
         ref.node != ht_self(names->self).node ||
         !ht_is_alive(names->node, ref)) {
         ht_fail(data, HT_ENOPROC, "no such actor on this node");
         return;
     }
     if (find(names, in->name, is_in_the_way) != NULL ||
-        (names->has_retired && is_of_runner(in->name))) {
+        (names->has_retired && hts_kv_name_is_of_runner(in->name))) {
         ClaimReply taken = HARDTACK__KV__CLAIM_REPLY__INIT;
 
         taken.node = (char *)(uintptr_t)ht_node_name(names->node);
@@ -626,119 +584,15 @@ static void on_release(Names *service,
     closure(&reply, data);
 }
 
-struct finding {
-    struct finding *prev, *next;
-    Hardtack__Kv__FindReply_Closure closure;
-    void *closure_data;
-    NameRecord *record; /* NULL: nobody has the name, or the store is asked */
-    uint64_t token;
-    char name[HTI_KV_NAME_MAX + 1];
-};
-
-static void finding_free(struct names *names, struct finding *finding)
-{
-    DL_DELETE(names->findings, finding);
-    if (finding->record != NULL) {
-        hardtack__kv__name_record__free_unpacked(finding->record, NULL);
-    }
-    free(finding);
-}
-
-/* Answers with the holder, or with its stand-in unless that is none. */
-static void
-answer_found(struct names *names, struct finding *finding, ht_ref stand_in)
-{
-    Hardtack__Kv__FindReply found = HARDTACK__KV__FIND_REPLY__INIT;
-    const NameRecord *record = finding->record;
-    ht_args actor = HT_ARGS_INIT;
-
-    if (record != NULL && !is_abandoned(names, record)) {
-        found.found = true;
-        found.actor = record->actor;
-        found.node = record->node;
-        found.token = finding->token;
-    }
-    if (!ht_ref_is_none(stand_in)) {
-        ht_args_ref(&actor, names->node, stand_in);
-        if (actor.err == HT_OK) {
-            found.actor = (ProtobufCBinaryData){actor.len, actor.data};
-        }
-    }
-    finding->closure(&found, finding->closure_data);
-    ht_args_fini(&actor);
-    finding_free(names, finding);
-}
-
-static void on_reached(ht_actor *self, const ht_reply *reply, void *finding)
-{
-    struct names *names = ht_state(self);
-
-    answer_found(names, finding, hts_kv_reach_pick(names->node, reply));
-}
-
-/* The name of a singleton's runner is looked up often. */
-static bool needs_stand_in(struct names *names, const struct finding *finding)
-{
-    ht_ref ref;
-
-    return finding->record != NULL && !is_of_runner(finding->name) &&
-           read_actor(names, finding->record->actor, &ref) &&
-           ref.node != ht_self(names->self).node &&
-           !ht_is_alive(names->node, ref);
-}
-
-static void on_found(const GetReply *reply, void *arg)
-{
-    struct names *names = ht_state(ht_current());
-    struct finding *finding = arg;
-    const char *error_message = "";
-
-    if (reply == NULL) {
-        ht_err err = ht_stub_error(&error_message);
-
-        ht_fail(finding->closure_data, err, error_message);
-        finding_free(names, finding);
-        return;
-    }
-    if (reply->found) {
-        finding->token = reply->kv->create_revision;
-        finding->record = hardtack__kv__name_record__unpack(
-            NULL, reply->kv->value.len, reply->kv->value.data);
-    }
-    if (!needs_stand_in(names, finding) ||
-        hts_kv_reach_ask(names->self, names->store_name, finding->name,
-                         finding->token, on_reached, finding) != HT_OK) {
-        answer_found(names, finding, (ht_ref){0, 0});
-    }
-}
-
 static void on_find(Names *service,
                     const Hardtack__Kv__FindRequest *in,
                     Hardtack__Kv__FindReply_Closure closure,
                     void *data)
 {
     struct names *names = ht_state(ht_current());
-    GetRequest request = HARDTACK__KV__GET_REQUEST__INIT;
-    struct finding *finding;
-    char key[300];
 
     (void)service;
-    if (!hts_kv_global_name_valid(in->name, HTI_KV_NAME_MAX)) {
-        ht_fail(data, HT_EARGS, "bad_request: a name has 1 to 255 bytes");
-        return;
-    }
-    finding = malloc(sizeof(*finding));
-    if (finding == NULL) {
-        ht_fail(data, HT_EOVERLOAD, "overload: out of memory");
-        return;
-    }
-    *finding = (struct finding){.closure = closure, .closure_data = data};
-    (void)snprintf(finding->name, sizeof(finding->name), "%s", in->name);
-    DL_APPEND(names->findings, finding);
-    key_of(in->name, key);
-    request.key = key;
-    hardtack__kv__store__get(ht_stub_service(names->store), &request, on_found,
-                             finding);
+    hts_kv_finder_ask(&names->finder, in, closure, data);
 }
 
 /* ---- the stop of the node ------------------------------------------------ */
@@ -749,7 +603,7 @@ static bool retire_singletons(ht_actor *self)
 
     names->has_retired = true;
     for (struct name *name = names->all; name != NULL; name = name->hh.next) {
-        if (is_of_runner(name->text)) {
+        if (hts_kv_name_is_of_runner(name->text)) {
             (void)!ht_cast(names->node, name->ref, HTI_KV_RETIRE, NULL, 0);
         }
     }
@@ -799,6 +653,10 @@ static ht_err on_init(ht_actor *self, void *arg)
         /* No time-out is needed here, because the front ends every request. */
         ht_stub_set_timeout(names->store, HT_INFINITE);
         names->lease.store = names->store;
+        names->finder = (struct hts_kv_finder){.node = names->node,
+                                               .self = self,
+                                               .store = names->store,
+                                               .store_name = names->store_name};
         err = ht_timer_start(self, every, every, names, &timer);
     }
     if (err == HT_OK &&
@@ -865,10 +723,7 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
         refuse(name, HT_ECANCELLED, "the node is stopping");
         forget(name);
     }
-    while (names->findings != NULL) {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
-        finding_free(names, names->findings);
-    }
+    hts_kv_finder_fini(&names->finder);
     ht_stub_free(names->store);
     free(names);
 }

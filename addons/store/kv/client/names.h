@@ -13,12 +13,9 @@
 
 #include <hardtack/kv.h>
 
+#include "addons/store/kv/client/name_record.h"
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/system_keys.h"
-
-/* The runners of a singleton compete for the singleton's name with this suffix.
- * The store has such names, and nodes of all releases must use the same. */
-#define HTI_KV_RUNNER_SUFFIX "#keeper"
 
 /* Sets *ret_ref to this node's actor for global names, and starts the actor if
  * necessary.  config may be NULL for the defaults.  Fails with HT_EEXIST if
@@ -26,7 +23,6 @@
 HT_MUSTUSE ht_err hts_kv_names_start(ht_node *node,
                                      const ht_global_config *config,
                                      ht_ref *ret_ref);
-bool hts_kv_global_name_valid(const char *name, size_t max);
 
 /* This cast tells a singleton's runner that its node's other work is done. */
 #define HTI_KV_RETIRE "HtSingletonRetire"

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* finder.c - reads the record of a global name from the store.  If this node
+ * cannot reach the holder, it asks for a stand-in (front/reach.h). */
+#include "addons/store/kv/client/finder.h"
+
+#include <hardtack/args.h>
+#include <hardtack/layer.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "addons/store/kv/front/reach.h"
+#include "addons/store/kv/request/client.h"
+#include "addons/store/kv/request/system_keys.h"
+
+struct hts_kv_finding {
+    struct hts_kv_finding *prev, *next;
+    struct hts_kv_finder *finder;
+    Hardtack__Kv__FindReply_Closure closure;
+    void *closure_data;
+    NameRecord *record; /* NULL: nobody has the name, or the store is asked */
+    uint64_t token;
+    char name[HTI_KV_NAME_MAX + 1];
+};
+
+static void finding_free(struct hts_kv_finder *finder,
+                         struct hts_kv_finding *finding)
+{
+    DL_DELETE(finder->findings, finding);
+    if (finding->record != NULL) {
+        hardtack__kv__name_record__free_unpacked(finding->record, NULL);
+    }
+    free(finding);
+}
+
+/* Answers with the holder, or with its stand-in unless that is none. */
+static void answer_found(struct hts_kv_finder *finder,
+                         struct hts_kv_finding *finding,
+                         ht_ref stand_in)
+{
+    Hardtack__Kv__FindReply found = HARDTACK__KV__FIND_REPLY__INIT;
+    const NameRecord *record = finding->record;
+    ht_args actor = HT_ARGS_INIT;
+
+    if (record != NULL && !hts_kv_name_is_abandoned(finder->node, record)) {
+        found.found = true;
+        found.actor = record->actor;
+        found.node = record->node;
+        found.token = finding->token;
+    }
+    if (!ht_ref_is_none(stand_in)) {
+        ht_args_ref(&actor, finder->node, stand_in);
+        if (actor.err == HT_OK) {
+            found.actor = (ProtobufCBinaryData){actor.len, actor.data};
+        }
+    }
+    finding->closure(&found, finding->closure_data);
+    ht_args_fini(&actor);
+    finding_free(finder, finding);
+}
+
+static void on_reached(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct hts_kv_finding *finding = arg;
+
+    answer_found(finding->finder, finding,
+                 hts_kv_reach_pick(ht_actor_node(self), reply));
+}
+
+/* The name of a singleton's runner is looked up often. */
+static bool needs_stand_in(struct hts_kv_finder *finder,
+                           const struct hts_kv_finding *finding)
+{
+    ht_ref ref;
+
+    return finding->record != NULL &&
+           !hts_kv_name_is_of_runner(finding->name) &&
+           hts_kv_name_read_actor(finder->node, finding->record->actor, &ref) &&
+           ref.node != ht_self(finder->self).node &&
+           !ht_is_alive(finder->node, ref);
+}
+
+static void on_found(const GetReply *reply, void *arg)
+{
+    struct hts_kv_finding *finding = arg;
+    struct hts_kv_finder *finder = finding->finder;
+    const char *error_message = "";
+
+    if (reply == NULL) {
+        ht_err err = ht_stub_error(&error_message);
+
+        ht_fail(finding->closure_data, err, error_message);
+        finding_free(finder, finding);
+        return;
+    }
+    if (reply->found) {
+        finding->token = reply->kv->create_revision;
+        finding->record = hardtack__kv__name_record__unpack(
+            NULL, reply->kv->value.len, reply->kv->value.data);
+    }
+    if (!needs_stand_in(finder, finding) ||
+        hts_kv_reach_ask(finder->self, finder->store_name, finding->name,
+                         finding->token, on_reached, finding) != HT_OK) {
+        answer_found(finder, finding, (ht_ref){0, 0});
+    }
+}
+
+void hts_kv_finder_ask(struct hts_kv_finder *finder,
+                       const Hardtack__Kv__FindRequest *in,
+                       Hardtack__Kv__FindReply_Closure closure,
+                       void *data)
+{
+    GetRequest request = HARDTACK__KV__GET_REQUEST__INIT;
+    struct hts_kv_finding *finding;
+    char key[HTI_KV_NAME_KEY_SIZE];
+
+    if (!hts_kv_global_name_valid(in->name, HTI_KV_NAME_MAX)) {
+        ht_fail(data, HT_EARGS, "bad_request: a name has 1 to 255 bytes");
+        return;
+    }
+    finding = malloc(sizeof(*finding));
+    if (finding == NULL) {
+        ht_fail(data, HT_EOVERLOAD, "overload: out of memory");
+        return;
+    }
+    *finding = (struct hts_kv_finding){
+        .finder = finder, .closure = closure, .closure_data = data};
+    (void)snprintf(finding->name, sizeof(finding->name), "%s", in->name);
+    DL_APPEND(finder->findings, finding);
+    hts_kv_name_key(in->name, key);
+    request.key = key;
+    hardtack__kv__store__get(ht_stub_service(finder->store), &request, on_found,
+                             finding);
+}
+
+void hts_kv_finder_fini(struct hts_kv_finder *finder)
+{
+    while (finder->findings != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
+        finding_free(finder, finder->findings);
+    }
+}
