@@ -9,117 +9,18 @@
  * changes of all entities of this node. */
 #include "addons/entity/instance/instance.h"
 
-#include <hardtack/args.h>
-#include <hardtack/hardtack.pb-c.h>
 #include <hardtack/stop.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "addons/entity/form/stamp.h"
 #include "addons/entity/instance/mistakes.h"
+#include "addons/entity/instance/posted.h"
+#include "addons/entity/instance/state.h"
 #include "addons/entity/storage/storage.h"
 #include "base/data/bytes.h"
 #include "base/data/table.h"
-#include "base/data/tree.h"
-#include "base/report/invalid.h"
-#include "base/text/utf8.h"
 #include "proto/arena.h"
-
-#define REASON_MAX  220 /* bytes of the reason why the actor has ended */
-#define POST_GROWTH 40  /* bytes that the manager may add to a packed Post */
-
-/* What the actor must know of a post that the manager has. */
-struct posted {
-    RB_ENTRY(posted) by_id, by_name;
-    uint64_t id;
-    size_t bytes;
-    /* The program's init needs these two fields to decide whether a new post
-     * replaces this post: its due time by the monotonic clock, and the result
-     * of content_of(). */
-    uint64_t due_ms, content;
-    /* The id of the due post that init has replaced by this post, and that
-     * still gets one try; 0: there is none. */
-    uint64_t retired;
-    bool to_self;
-    const char *name; /* follows this struct; NULL: none, or it is withdrawn */
-};
-
-struct instance {
-    ht_layer layer;
-    ht_behavior behavior; /* the program's, inside of ours */
-    const ht_behavior *program;
-    void *arg;
-    const ProtobufCMessageDescriptor *descriptor;
-    ProtobufCMessage *state;
-    uint32_t version;
-    const ht_entity_migration *migration;
-    /* While a deferred migration runs, the manager's letters wait in held. */
-    bool migrating;
-    struct hte_letters held;
-    /* The actor is one of hte_instance_try(), and its migration has succeeded.
-     */
-    bool only_migrates, has_migrated;
-    ht_ref manager, from;
-    ht_err (*to_manager)(ht_actor *manager, void *letters);
-    struct hte_letters changes, others; /* that the manager does not have yet */
-    struct hte_letter *end;             /* its err is set: the actor must end */
-    RB_HEAD(posted_ids, posted) posts;
-    RB_HEAD(posted_names, posted) named;
-    uint64_t token, last_post;
-    size_t state_bytes, posts_bytes;
-    /* An actor that `compares` keeps the hash of the state that the manager
-     * has, and checks it at its end.  The hash is 0 if the last of its `writes`
-     * was not sampled. */
-    uint64_t stored_hash;
-    uint32_t writes;
-    bool compares;
-    uint32_t posts_count, open_calls, kept_count;
-    bool interleave, woken, changed, waiting;
-    bool forgotten;      /* the latest change is that of ht_entity_forget() */
-    bool failed_in_init; /* by ht_actor_fail(), so terminate still runs */
-    bool from_manager;   /* the next message is */
-    bool in_post;        /* the most recent message is a post */
-    bool urgent;         /* send the changes, although a call is open */
-    const char *id;      /* the end of name */
-    char name[];
-};
-
-/* Ends the actor after this callback, without the changes that the manager does
- * not have yet. */
-static void abandon(struct instance *instance, ht_err err, ht_bytes reason)
-{
-    char text[REASON_MAX + 1];
-    struct hte_letter *end;
-
-    if (instance->end->err != HT_OK) {
-        return;
-    }
-    (void)hti_utf8_copy(text, sizeof(text), reason.data, reason.len);
-    end = hte_letter_new(HTE_ENDED, instance->end->number, "",
-                         hti_bytes_of(text));
-    if (end != NULL) { /* otherwise it ends without a reason */
-        end->entity = instance->end->entity;
-        ht_letter_free(instance->end);
-        instance->end = end;
-    }
-    instance->end->err = err;
-}
-
-static void starve(struct instance *instance)
-{
-    abandon(instance, HT_EFAILED, hti_bytes_of(ht_strerror(HT_ENOMEM)));
-}
-
-static void add(struct instance *instance,
-                struct hte_letters *list,
-                struct hte_letter *letter)
-{
-    if (letter != NULL) {
-        STAILQ_INSERT_TAIL(list, letter, link);
-    } else {
-        starve(instance);
-    }
-}
 
 /* ---- to the manager ------------------------------------------------------ */
 
@@ -135,12 +36,12 @@ static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
     if (letter != NULL) {
         letter->err = reply->err;
     }
-    add(instance, &instance->others, letter);
+    hte_instance_queue(instance, &instance->others, letter);
     /* A handler that has timed out ends the actor.  Otherwise the rest of the
      * handler could run in the middle of the next call. */
     if (reply->err == HT_ETIMEDOUT && !instance->interleave) {
-        abandon(instance, reply->err,
-                hti_bytes_of("the handler has not answered"));
+        hte_instance_abandon(instance, reply->err,
+                             hti_bytes_of("the handler has not answered"));
         /* A handler that still waits for something has not forgotten its reply.
          */
         if (instance->kept_count == 0 && !ht_is_waiting(self)) {
@@ -158,14 +59,15 @@ static void check_changes(struct instance *instance)
     STAILQ_FOREACH (l, &instance->others, link) {
         if (l->kind == HTE_ANSWER && l->err != HT_OK &&
             (l->number & HTE_TAG_POST) != 0) {
-            abandon(instance, HT_EFAILED, hte_bytes(l->data));
+            hte_instance_abandon(instance, HT_EFAILED, hte_bytes(l->data));
         } else if (l->err == HT_ECANCELLED && !instance->interleave) {
-            abandon(instance, l->err, hte_bytes(l->data));
+            hte_instance_abandon(instance, l->err, hte_bytes(l->data));
         }
     }
     if (instance->state_bytes + instance->posts_bytes > HTE_BODY_MAX) {
-        abandon(instance, HT_ETOOBIG,
-                hti_bytes_of("state and posts have more than 768 KiB"));
+        hte_instance_abandon(
+            instance, HT_ETOOBIG,
+            hti_bytes_of("state and posts have more than 768 KiB"));
     }
 }
 
@@ -219,7 +121,7 @@ static void collect_state(ht_actor *self, struct instance *instance)
             ? hash_of(letter)
             : 0;
     instance->state_bytes = letter != NULL ? letter->data.len : 0;
-    add(instance, &instance->changes, letter);
+    hte_instance_queue(instance, &instance->changes, letter);
 }
 
 static void collect(ht_actor *self, struct instance *instance)
@@ -230,7 +132,8 @@ static void collect(ht_actor *self, struct instance *instance)
         collect_state(self, instance);
     }
     if (waiting != instance->waiting) {
-        add(instance, &instance->others,
+        hte_instance_queue(
+            instance, &instance->others,
             hte_letter_new(HTE_WAITING, waiting, "", (ht_bytes){0}));
     }
     if (!STAILQ_EMPTY(&instance->changes)) {
@@ -266,7 +169,7 @@ static ht_err after(ht_actor *self)
     return instance->end->err;
 }
 
-/* ---- state and posts ----------------------------------------------------- */
+/* ---- from the manager ---------------------------------------------------- */
 
 static bool set_state(struct instance *instance, ProtobufCBinaryData packed)
 {
@@ -287,131 +190,6 @@ static bool set_state(struct instance *instance, ProtobufCBinaryData packed)
     return true;
 }
 
-static int compare_ids(const struct posted *a, const struct posted *b)
-{
-    return hti_then(0, a->id, b->id);
-}
-
-static int compare_names(const struct posted *a, const struct posted *b)
-{
-    return strcmp(a->name, b->name);
-}
-
-HTI_TREE(posted_ids, posted, by_id, compare_ids)
-HTI_TREE(posted_names, posted, by_name, compare_names)
-
-static struct posted *posted_by_id(struct instance *instance, uint64_t id)
-{
-    return RB_FIND(posted_ids, &instance->posts, &(struct posted){.id = id});
-}
-
-static struct posted *posted_by_name(struct instance *instance,
-                                     const char *name)
-{
-    return name != NULL ? RB_FIND(posted_names, &instance->named,
-                                  &(struct posted){.name = name})
-                        : NULL;
-}
-
-/* A hash of what a repeated post sends, and how often. */
-static uint64_t content_of(const Post *post)
-{
-    uint64_t hash =
-        hti_hash_alike(post->to, strlen(post->to),
-                       post->every_ms ^ (uint64_t)post->timeout_ms << 40);
-
-    hash = hti_hash_alike(post->method, strlen(post->method), hash);
-    return hti_hash_alike(post->args.data, post->args.len, hash);
-}
-
-/* Only a damaged record can lead to an id or a name that is there twice. */
-static void
-posted_add(struct instance *instance, const Post *post, uint64_t due_ms)
-{
-    size_t size = strlen(post->name) + 1;
-    struct posted *p = posted_by_id(instance, post->id) == NULL
-                           ? malloc(sizeof(*p) + size)
-                           : NULL;
-
-    if (p == NULL) {
-        starve(instance);
-        return;
-    }
-    *p = (struct posted){
-        .id = post->id,
-        .bytes = hardtack__hub__post__get_packed_size(post) + POST_GROWTH,
-        .due_ms = due_ms,
-        .content =
-            post->every_ms != 0 && !instance->woken ? content_of(post) : 0,
-        .to_self = post->to[0] == '\0' && post->gave_up_on[0] == '\0',
-        .name = memcpy(p + 1, post->name, size)};
-    RB_INSERT(posted_ids, &instance->posts, p);
-    if (size == 1 || RB_INSERT(posted_names, &instance->named, p) != NULL) {
-        p->name = NULL;
-    }
-    instance->posts_count++;
-    instance->posts_bytes += p->bytes;
-}
-
-static void unname(struct instance *instance, struct posted *p)
-{
-    if (p->name != NULL) {
-        RB_REMOVE(posted_names, &instance->named, p);
-        p->name = NULL;
-    }
-}
-
-static void posted_free(struct instance *instance, struct posted *p)
-{
-    if (p != NULL) {
-        unname(instance, p);
-        RB_REMOVE(posted_ids, &instance->posts, p);
-        instance->posts_count--;
-        instance->posts_bytes -= p->bytes;
-        free(p);
-    }
-}
-
-/* Takes a post back.  A post to another entity still counts towards the limits
- * until the manager has released it at the receiver. */
-static void withdraw_one(struct instance *instance, struct posted *p)
-{
-    add(instance, &instance->changes,
-        hte_letter_new(HTE_UNPOST, p->id, "", (ht_bytes){0}));
-    unname(instance, p);
-    if (p->to_self) {
-        posted_free(instance, p);
-    }
-}
-
-/* Whoever withdraws a name also means the retired post that had that name. */
-static void withdraw(struct instance *instance, struct posted *p)
-{
-    struct posted *retired =
-        p->retired != 0 ? posted_by_id(instance, p->retired) : NULL;
-
-    if (retired != NULL && retired->to_self) {
-        withdraw_one(instance, retired);
-    }
-    withdraw_one(instance, p);
-}
-
-/* ---- from the manager ---------------------------------------------------- */
-
-static void take_post(struct instance *instance,
-                      const struct hte_letter *letter)
-{
-    Post *post =
-        hardtack__hub__post__unpack(NULL, letter->data.len, letter->data.data);
-
-    if (post == NULL) {
-        starve(instance);
-        return;
-    }
-    posted_add(instance, post, letter->number);
-    hardtack__hub__post__free_unpacked(post, NULL);
-}
-
 /* Ends the actor with the reason why its state could not be unpacked. */
 static ht_err refuse_state(struct instance *instance,
                            const ProtobufCMessageDescriptor *type,
@@ -420,7 +198,7 @@ static ht_err refuse_state(struct instance *instance,
     char why[HTE_KEY_MAX];
     ht_err err = hte_state_fault(type, packed, why);
 
-    abandon(instance, HT_EFAILED, hti_bytes_of(why));
+    hte_instance_abandon(instance, HT_EFAILED, hti_bytes_of(why));
     return err;
 }
 
@@ -445,7 +223,7 @@ static ht_err migrate(ht_actor *self, struct instance *instance, ht_bytes cut)
     const ht_entity_migration *migration = instance->migration;
     ProtobufCMessage *old =
         protobuf_c_message_unpack(migration->old, NULL, cut.len, cut.data);
-    char why[REASON_MAX];
+    char why[HTE_END_REASON_MAX];
     ht_err err;
 
     if (old == NULL) {
@@ -458,7 +236,7 @@ static ht_err migrate(ht_actor *self, struct instance *instance, ht_bytes cut)
         (void)snprintf(why, sizeof(why),
                        "the migration to version %u has failed: %s",
                        migration->to, ht_strerror(err));
-        abandon(instance, HT_EFAILED, hti_bytes_of(why));
+        hte_instance_abandon(instance, HT_EFAILED, hti_bytes_of(why));
         return err;
     }
     return migration->deferred ? HT_OK : ht_entity_migrated(self);
@@ -506,7 +284,7 @@ static ht_err handle(ht_actor *self,
     instance->from = letter->call.from;
     /* The post was taken back while this letter was on its way. */
     if (hte_letter_post(letter) != 0 &&
-        posted_by_id(instance, letter->call.post) == NULL) {
+        !hte_posted_has(instance, letter->call.post)) {
         answered(self, letter->number, &(ht_reply){.reason = ""});
         return HT_OK;
     }
@@ -549,9 +327,9 @@ take(ht_actor *self, struct instance *instance, const struct hte_letter *letter)
         return wake(self, instance, letter);
     }
     if (letter->kind == HTE_POST) {
-        take_post(instance, letter);
+        hte_posted_take(instance, letter);
     } else if (letter->kind == HTE_UNPOST) {
-        posted_free(instance, posted_by_id(instance, letter->number));
+        hte_posted_drop(instance, letter->number);
     } else if (letter->kind == HTE_SLEEP) {
         (void)ht_stop(ht_actor_node(self), ht_self(self), "it sleeps");
     } else {
@@ -630,9 +408,7 @@ static void on_show(ht_actor *self, FILE *out)
 
 static void instance_free(struct instance *instance)
 {
-    while (!RB_EMPTY(&instance->posts)) {
-        posted_free(instance, RB_ROOT(&instance->posts));
-    }
+    hte_posted_fini(instance);
     hte_letters_free(STAILQ_FIRST(&instance->changes));
     hte_letters_free(STAILQ_FIRST(&instance->others));
     hte_letters_free(STAILQ_FIRST(&instance->held));
@@ -677,9 +453,10 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
 
     if (why->kind != HT_EXIT_SHUTDOWN &&
         !(instance->has_migrated && why->kind == HT_EXIT_NORMAL)) {
-        abandon(instance, HT_EFAILED,
-                hti_bytes_of(why->text[0] != '\0' ? why->text
-                                                  : "the entity has stopped"));
+        hte_instance_abandon(instance, HT_EFAILED,
+                             hti_bytes_of(why->text[0] != '\0'
+                                              ? why->text
+                                              : "the entity has stopped"));
     }
     if ((!instance->woken || instance->failed_in_init) &&
         why->kind == HT_EXIT_FAILED) {
@@ -878,7 +655,7 @@ ht_entity_kept(ht_actor *self, void (*fn)(ht_actor *self, void *arg), void *arg)
     }
     letter->kept.fn = fn;
     letter->kept.arg = arg;
-    add(instance, &instance->others, letter);
+    hte_instance_queue(instance, &instance->others, letter);
     instance->kept_count++;
     instance->urgent = true;
     return HT_OK;
@@ -893,126 +670,23 @@ void ht_entity_forget(ht_actor *self)
     }
     if (ht_entity_change(self) != NULL &&
         !set_state(instance, (ProtobufCBinaryData){0})) {
-        starve(instance);
+        hte_instance_starve(instance);
     }
     instance->forgotten = true;
-    for (struct posted *p = RB_MIN(posted_ids, &instance->posts), *next;
-         p != NULL; p = next) {
-        next = RB_NEXT(posted_ids, &instance->posts, p);
-        withdraw_one(instance, p);
-    }
-}
-
-/* The program's init runs at every wake.  If it always replaced its repeated
- * post, a post with a long period would never be delivered.  Returns false if
- * the old post stays and the new post is dropped. */
-static bool
-replace(struct instance *instance, struct posted *old, const Post *post)
-{
-    if (!instance->woken && post->every_ms != 0 &&
-        old->due_ms <= post->due_ms + post->every_ms &&
-        old->content == content_of(post)) {
-        return false;
-    }
-    if (!instance->woken && old->due_ms == 0 &&
-        instance->posts_count < HTE_POSTS_MAX) {
-        add(instance, &instance->changes,
-            hte_letter_new(HTE_RETIRE, old->id, "", (ht_bytes){0}));
-        unname(instance, old);
-    } else {
-        withdraw(instance, old);
-    }
-    return true;
-}
-
-static void
-add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
-{
-    struct instance *instance = (struct instance *)ht_layer_of(self);
-    struct posted *old = posted_by_name(instance, m->name);
-    uint64_t old_id = old != NULL ? old->id : 0;
-    struct posted *added;
-    Post post = HARDTACK__HUB__POST__INIT;
-    /* Repeated posts get an offset that depends on the entity's id, so that a
-     * million hourly posts are not all due at one moment. */
-    uint64_t spread_ms = hti_hash_alike(instance->id, strlen(instance->id), 1) %
-                         (m->every_ms / 10 + 1);
-
-    post.name = hte_lend(m->name != NULL ? m->name : "");
-    post.to = hte_lend(m->to != NULL ? m->to : "");
-    post.method = hte_lend(m->method);
-    post.args = (ProtobufCBinaryData){args->len, args->data};
-    post.due_ms = ht_now_ms(ht_actor_node(self)) + m->after_ms + spread_ms;
-    post.every_ms = m->every_ms;
-    if (m->limits != NULL) {
-        post.tries = m->limits->tries;
-        post.timeout_ms = m->limits->timeout_ms;
-        post.otherwise =
-            hte_lend(m->limits->otherwise != NULL ? m->limits->otherwise : "");
-    }
-    if (old != NULL && !replace(instance, old, &post)) {
-        return;
-    }
-    post.id = ++instance->last_post;
-    posted_add(instance, &post, UINT64_MAX);
-    added = posted_by_id(instance, post.id);
-    if (added != NULL) {
-        added->retired = instance->woken ? 0 : old_id;
-    }
-    add(instance, &instance->changes, hte_letter_pack(HTE_POST, &post.base));
-}
-
-/* A wrong `otherwise` would only show after the last try has failed. */
-static const char *why_invalid(const struct instance *instance,
-                               const ht_entity_message *m)
-{
-    const ProtobufCService *service = instance->program->service;
-    const char *why = hte_message_why_invalid(m);
-
-    if (why == NULL && service != NULL && m->limits != NULL &&
-        m->limits->otherwise != NULL &&
-        protobuf_c_service_descriptor_get_method_by_name(
-            service->descriptor, m->limits->otherwise) == NULL) {
-        return "limits->otherwise is no method of the sending entity";
-    }
-    return why;
+    hte_posted_withdraw_all(instance);
 }
 
 ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
 {
-    const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
     struct instance *instance = instance_of(self);
-    const struct posted *old;
-    ht_args args = HT_ARGS_INIT;
-    ht_err err;
 
-    if (instance == NULL ||
-        hti_invalid(ht_actor_node(self), "ht_entity_message",
-                    why_invalid(instance, message)) != HT_OK) {
-        return HT_EINVAL;
-    }
-    old = posted_by_name(instance, message->name);
-    if (instance->posts_count >= HTE_POSTS_MAX &&
-        (old == NULL || !old->to_self)) {
-        return HT_EBUSY;
-    }
-    ht_args_message(&args, message->args != NULL ? message->args : &empty.base);
-    err = args.len > HTE_POST_ARGS_MAX ? HT_ETOOBIG : args.err;
-    if (err == HT_OK) {
-        add_post(self, message, &args);
-    }
-    ht_args_fini(&args);
-    return err;
+    return instance != NULL ? hte_posted_add(self, instance, message)
+                            : HT_EINVAL;
 }
 
 ht_err ht_entity_unpost(ht_actor *self, const char *name)
 {
     struct instance *instance = instance_of(self);
-    struct posted *p = instance != NULL ? posted_by_name(instance, name) : NULL;
 
-    if (p == NULL) {
-        return instance != NULL ? HT_ENOENT : HT_EINVAL;
-    }
-    withdraw(instance, p);
-    return HT_OK;
+    return instance != NULL ? hte_posted_withdraw(instance, name) : HT_EINVAL;
 }

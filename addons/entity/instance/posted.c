@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* posted.c - adds, replaces and withdraws the posts of an entity.  The manager
+ * has the posts themselves.  The actor keeps an index of them, so that it can
+ * check the limits and find a name without asking the manager. */
+#include "addons/entity/instance/posted.h"
+
+#include <hardtack/args.h>
+#include <hardtack/hardtack.pb-c.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/data/table.h"
+#include "base/report/invalid.h"
+
+#define POST_GROWTH 40 /* bytes that the manager may add to a packed Post */
+
+/* What the actor must know of a post that the manager has. */
+struct posted {
+    RB_ENTRY(posted) by_id, by_name;
+    uint64_t id;
+    size_t bytes;
+    /* The program's init needs these two fields to decide whether a new post
+     * replaces this post: its due time by the monotonic clock, and the result
+     * of content_of(). */
+    uint64_t due_ms, content;
+    /* The id of the due post that init has replaced by this post, and that
+     * still gets one try; 0: there is none. */
+    uint64_t retired;
+    bool to_self;
+    const char *name; /* follows this struct; NULL: none, or it is withdrawn */
+};
+
+static int compare_ids(const struct posted *a, const struct posted *b)
+{
+    return hti_then(0, a->id, b->id);
+}
+
+static int compare_names(const struct posted *a, const struct posted *b)
+{
+    return strcmp(a->name, b->name);
+}
+
+HTI_TREE(posted_ids, posted, by_id, compare_ids)
+HTI_TREE(posted_names, posted, by_name, compare_names)
+
+static struct posted *posted_by_id(struct instance *instance, uint64_t id)
+{
+    return RB_FIND(posted_ids, &instance->posts, &(struct posted){.id = id});
+}
+
+static struct posted *posted_by_name(struct instance *instance,
+                                     const char *name)
+{
+    return name != NULL ? RB_FIND(posted_names, &instance->named,
+                                  &(struct posted){.name = name})
+                        : NULL;
+}
+
+/* A hash of what a repeated post sends, and how often. */
+static uint64_t content_of(const Post *post)
+{
+    uint64_t hash =
+        hti_hash_alike(post->to, strlen(post->to),
+                       post->every_ms ^ (uint64_t)post->timeout_ms << 40);
+
+    hash = hti_hash_alike(post->method, strlen(post->method), hash);
+    return hti_hash_alike(post->args.data, post->args.len, hash);
+}
+
+/* Only a damaged record can lead to an id or a name that is there twice. */
+static void
+posted_add(struct instance *instance, const Post *post, uint64_t due_ms)
+{
+    size_t size = strlen(post->name) + 1;
+    struct posted *p = posted_by_id(instance, post->id) == NULL
+                           ? malloc(sizeof(*p) + size)
+                           : NULL;
+
+    if (p == NULL) {
+        hte_instance_starve(instance);
+        return;
+    }
+    *p = (struct posted){
+        .id = post->id,
+        .bytes = hardtack__hub__post__get_packed_size(post) + POST_GROWTH,
+        .due_ms = due_ms,
+        .content =
+            post->every_ms != 0 && !instance->woken ? content_of(post) : 0,
+        .to_self = post->to[0] == '\0' && post->gave_up_on[0] == '\0',
+        .name = memcpy(p + 1, post->name, size)};
+    RB_INSERT(posted_ids, &instance->posts, p);
+    if (size == 1 || RB_INSERT(posted_names, &instance->named, p) != NULL) {
+        p->name = NULL;
+    }
+    instance->posts_count++;
+    instance->posts_bytes += p->bytes;
+}
+
+static void unname(struct instance *instance, struct posted *p)
+{
+    if (p->name != NULL) {
+        RB_REMOVE(posted_names, &instance->named, p);
+        p->name = NULL;
+    }
+}
+
+static void posted_free(struct instance *instance, struct posted *p)
+{
+    if (p != NULL) {
+        unname(instance, p);
+        RB_REMOVE(posted_ids, &instance->posts, p);
+        instance->posts_count--;
+        instance->posts_bytes -= p->bytes;
+        free(p);
+    }
+}
+
+/* Takes a post back.  A post to another entity still counts towards the limits
+ * until the manager has released it at the receiver. */
+static void withdraw_one(struct instance *instance, struct posted *p)
+{
+    hte_instance_queue(instance, &instance->changes,
+                       hte_letter_new(HTE_UNPOST, p->id, "", (ht_bytes){0}));
+    unname(instance, p);
+    if (p->to_self) {
+        posted_free(instance, p);
+    }
+}
+
+/* Whoever withdraws a name also means the retired post that had that name. */
+static void withdraw(struct instance *instance, struct posted *p)
+{
+    struct posted *retired =
+        p->retired != 0 ? posted_by_id(instance, p->retired) : NULL;
+
+    if (retired != NULL && retired->to_self) {
+        withdraw_one(instance, retired);
+    }
+    withdraw_one(instance, p);
+}
+
+void hte_posted_take(struct instance *instance, const struct hte_letter *letter)
+{
+    Post *post =
+        hardtack__hub__post__unpack(NULL, letter->data.len, letter->data.data);
+
+    if (post == NULL) {
+        hte_instance_starve(instance);
+        return;
+    }
+    posted_add(instance, post, letter->number);
+    hardtack__hub__post__free_unpacked(post, NULL);
+}
+
+bool hte_posted_has(struct instance *instance, uint64_t id)
+{
+    return posted_by_id(instance, id) != NULL;
+}
+
+void hte_posted_drop(struct instance *instance, uint64_t id)
+{
+    posted_free(instance, posted_by_id(instance, id));
+}
+
+void hte_posted_fini(struct instance *instance)
+{
+    while (!RB_EMPTY(&instance->posts)) {
+        posted_free(instance, RB_ROOT(&instance->posts));
+    }
+}
+
+void hte_posted_withdraw_all(struct instance *instance)
+{
+    for (struct posted *p = RB_MIN(posted_ids, &instance->posts), *next;
+         p != NULL; p = next) {
+        next = RB_NEXT(posted_ids, &instance->posts, p);
+        withdraw_one(instance, p);
+    }
+}
+
+/* The program's init runs at every wake.  If it always replaced its repeated
+ * post, a post with a long period would never be delivered.  Returns false if
+ * the old post stays and the new post is dropped. */
+static bool
+replace(struct instance *instance, struct posted *old, const Post *post)
+{
+    if (!instance->woken && post->every_ms != 0 &&
+        old->due_ms <= post->due_ms + post->every_ms &&
+        old->content == content_of(post)) {
+        return false;
+    }
+    if (!instance->woken && old->due_ms == 0 &&
+        instance->posts_count < HTE_POSTS_MAX) {
+        hte_instance_queue(
+            instance, &instance->changes,
+            hte_letter_new(HTE_RETIRE, old->id, "", (ht_bytes){0}));
+        unname(instance, old);
+    } else {
+        withdraw(instance, old);
+    }
+    return true;
+}
+
+static void
+add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
+{
+    struct instance *instance = (struct instance *)ht_layer_of(self);
+    struct posted *old = posted_by_name(instance, m->name);
+    uint64_t old_id = old != NULL ? old->id : 0;
+    struct posted *added;
+    Post post = HARDTACK__HUB__POST__INIT;
+    /* Repeated posts get an offset that depends on the entity's id, so that a
+     * million hourly posts are not all due at one moment. */
+    uint64_t spread_ms = hti_hash_alike(instance->id, strlen(instance->id), 1) %
+                         (m->every_ms / 10 + 1);
+
+    post.name = hte_lend(m->name != NULL ? m->name : "");
+    post.to = hte_lend(m->to != NULL ? m->to : "");
+    post.method = hte_lend(m->method);
+    post.args = (ProtobufCBinaryData){args->len, args->data};
+    post.due_ms = ht_now_ms(ht_actor_node(self)) + m->after_ms + spread_ms;
+    post.every_ms = m->every_ms;
+    if (m->limits != NULL) {
+        post.tries = m->limits->tries;
+        post.timeout_ms = m->limits->timeout_ms;
+        post.otherwise =
+            hte_lend(m->limits->otherwise != NULL ? m->limits->otherwise : "");
+    }
+    if (old != NULL && !replace(instance, old, &post)) {
+        return;
+    }
+    post.id = ++instance->last_post;
+    posted_add(instance, &post, UINT64_MAX);
+    added = posted_by_id(instance, post.id);
+    if (added != NULL) {
+        added->retired = instance->woken ? 0 : old_id;
+    }
+    hte_instance_queue(instance, &instance->changes,
+                       hte_letter_pack(HTE_POST, &post.base));
+}
+
+/* A wrong `otherwise` would only show after the last try has failed. */
+static const char *why_invalid(const struct instance *instance,
+                               const ht_entity_message *m)
+{
+    const ProtobufCService *service = instance->program->service;
+    const char *why = hte_message_why_invalid(m);
+
+    if (why == NULL && service != NULL && m->limits != NULL &&
+        m->limits->otherwise != NULL &&
+        protobuf_c_service_descriptor_get_method_by_name(
+            service->descriptor, m->limits->otherwise) == NULL) {
+        return "limits->otherwise is no method of the sending entity";
+    }
+    return why;
+}
+
+ht_err hte_posted_add(ht_actor *self,
+                      struct instance *instance,
+                      const ht_entity_message *message)
+{
+    const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+    const struct posted *old;
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    if (hti_invalid(ht_actor_node(self), "ht_entity_message",
+                    why_invalid(instance, message)) != HT_OK) {
+        return HT_EINVAL;
+    }
+    old = posted_by_name(instance, message->name);
+    if (instance->posts_count >= HTE_POSTS_MAX &&
+        (old == NULL || !old->to_self)) {
+        return HT_EBUSY;
+    }
+    ht_args_message(&args, message->args != NULL ? message->args : &empty.base);
+    err = args.len > HTE_POST_ARGS_MAX ? HT_ETOOBIG : args.err;
+    if (err == HT_OK) {
+        add_post(self, message, &args);
+    }
+    ht_args_fini(&args);
+    return err;
+}
+
+ht_err hte_posted_withdraw(struct instance *instance, const char *name)
+{
+    struct posted *p = posted_by_name(instance, name);
+
+    if (p == NULL) {
+        return HT_ENOENT;
+    }
+    withdraw(instance, p);
+    return HT_OK;
+}

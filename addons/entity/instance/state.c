@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* state.c - notes what an entity's actor has to tell the manager. */
+#include "addons/entity/instance/state.h"
+
+#include "base/text/utf8.h"
+
+void hte_instance_abandon(struct instance *instance,
+                          ht_err err,
+                          ht_bytes reason)
+{
+    char text[HTE_END_REASON_MAX + 1];
+    struct hte_letter *end;
+
+    if (instance->end->err != HT_OK) {
+        return;
+    }
+    (void)hti_utf8_copy(text, sizeof(text), reason.data, reason.len);
+    end = hte_letter_new(HTE_ENDED, instance->end->number, "",
+                         hti_bytes_of(text));
+    if (end != NULL) { /* otherwise it ends without a reason */
+        end->entity = instance->end->entity;
+        ht_letter_free(instance->end);
+        instance->end = end;
+    }
+    instance->end->err = err;
+}
+
+void hte_instance_starve(struct instance *instance)
+{
+    hte_instance_abandon(instance, HT_EFAILED,
+                         hti_bytes_of(ht_strerror(HT_ENOMEM)));
+}
+
+void hte_instance_queue(struct instance *instance,
+                        struct hte_letters *list,
+                        struct hte_letter *letter)
+{
+    if (letter != NULL) {
+        STAILQ_INSERT_TAIL(list, letter, link);
+    } else {
+        hte_instance_starve(instance);
+    }
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* state.h - the state of an entity's actor, which is private to this folder.
+ *
+ * Thread: the entity's actor. */
+#ifndef HTE_ENTITY_INSTANCE_STATE_H
+#define HTE_ENTITY_INSTANCE_STATE_H
+
+#include "addons/entity/instance/instance.h"
+#include "base/data/tree.h"
+
+#define HTE_END_REASON_MAX 220 /* bytes of the reason why the actor has ended  \
+                                */
+
+struct instance {
+    ht_layer layer;
+    ht_behavior behavior; /* the program's, inside of ours */
+    const ht_behavior *program;
+    void *arg;
+    const ProtobufCMessageDescriptor *descriptor;
+    ProtobufCMessage *state;
+    uint32_t version;
+    const ht_entity_migration *migration;
+    /* While a deferred migration runs, the manager's letters wait in held. */
+    bool migrating;
+    struct hte_letters held;
+    /* The actor is one of hte_instance_try(), and its migration has succeeded.
+     */
+    bool only_migrates, has_migrated;
+    ht_ref manager, from;
+    ht_err (*to_manager)(ht_actor *manager, void *letters);
+    struct hte_letters changes, others; /* that the manager does not have yet */
+    struct hte_letter *end;             /* its err is set: the actor must end */
+    RB_HEAD(posted_ids, posted) posts;
+    RB_HEAD(posted_names, posted) named;
+    uint64_t token, last_post;
+    size_t state_bytes, posts_bytes;
+    /* An actor that `compares` keeps the hash of the state that the manager
+     * has, and checks it at its end.  The hash is 0 if the last of its `writes`
+     * was not sampled. */
+    uint64_t stored_hash;
+    uint32_t writes;
+    bool compares;
+    uint32_t posts_count, open_calls, kept_count;
+    bool interleave, woken, changed, waiting;
+    bool forgotten;      /* the latest change is that of ht_entity_forget() */
+    bool failed_in_init; /* by ht_actor_fail(), so terminate still runs */
+    bool from_manager;   /* the next message is */
+    bool in_post;        /* the most recent message is a post */
+    bool urgent;         /* send the changes, although a call is open */
+    const char *id;      /* the end of name */
+    char name[];
+};
+
+/* Ends the actor after this callback, without the changes that the manager does
+ * not have yet. */
+void hte_instance_abandon(struct instance *instance,
+                          ht_err err,
+                          ht_bytes reason);
+/* Does the same because memory has run out. */
+void hte_instance_starve(struct instance *instance);
+/* Appends a letter for the manager to `changes` or `others`.  NULL means that
+ * memory has run out. */
+void hte_instance_queue(struct instance *instance,
+                        struct hte_letters *list,
+                        struct hte_letter *letter);
+
+#endif /* HTE_ENTITY_INSTANCE_STATE_H */
