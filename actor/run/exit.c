@@ -140,8 +140,9 @@ static void stop_branches(ht_node *node, struct remains *r, uint64_t youngest)
         (hti_actor_flags(node, youngest) & HTI_ACTOR_NESTED) == 0) {
         return;
     }
-    r->told =
-        r->ended + hti_stop_pace_next(&r->pace, node, r->count - r->ended);
+    /* The branches are alike, since all are supervisors. */
+    r->told = r->ended +
+              hti_stop_pace_next(&r->pace, node, r->count - r->ended, true);
     for (size_t i = r->ended; i < r->told; i++) {
         stop_branch(node, r->owned[i]);
     }

@@ -13,6 +13,8 @@
 /* Batches aim at this share of the time that is left.  Half of the whole time
  * may have gone, and the oldest sibling and the levels above must stop too. */
 #define BATCHES_SHARE 8
+/* So many steps that were too slow tell the pace of siblings with that code. */
+#define SLOW_STEPS_MIN 12
 
 /* Counts a step, and sets each_ms if that completes a measurement.  One slow
  * sibling says little about the others, so the slowest step counts only if two
@@ -50,8 +52,10 @@ batch_for(size_t batch, size_t younger, double each_ms, uint64_t left_ms)
     return howmany(younger, MAX(steps, 1));
 }
 
-size_t
-hti_stop_pace_next(struct hti_stop_pace *pace, ht_node *node, size_t left)
+size_t hti_stop_pace_next(struct hti_stop_pace *pace,
+                          ht_node *node,
+                          size_t left,
+                          bool are_alike)
 {
     uint64_t now_ms = ht_now_ms(node), by_ms = node->stops_by_ms;
     uint64_t left_ms = by_ms > now_ms ? by_ms - now_ms : 0;
@@ -62,11 +66,15 @@ hti_stop_pace_next(struct hti_stop_pace *pace, ht_node *node, size_t left)
         uint64_t took_ms = now_ms - pace->step_ms;
 
         measure(pace, took_ms, left_ms);
+        pace->slow_steps += are_alike && took_ms * left > left_ms;
         /* The older siblings may be much quicker than those so far.  So the
          * order is kept while there is time to find that out, and a quick step
-         * counts for more than an earlier measurement. */
+         * counts for more than an earlier measurement.  Siblings that are alike
+         * do not wait for that, since a batch of them may gain little, for
+         * example if they share a few connections to a database. */
         if (pace->batch > 1 || 2 * left_ms <= pace->whole_ms ||
-            2 * took_ms > left_ms) {
+            2 * took_ms > left_ms ||
+            (are_alike && pace->slow_steps >= SLOW_STEPS_MIN)) {
             batch = batch_for(MIN(pace->batch, left - 1), left - 1,
                               MIN(pace->each_ms, (double)took_ms), left_ms);
         }

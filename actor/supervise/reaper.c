@@ -32,7 +32,10 @@ struct reaper {
 
 static void stop_batch(ht_actor *self, struct reaper *reaper)
 {
-    size_t count = hti_stop_pace_next(&reaper->pace, self->node, reaper->left);
+    bool are_alike = reaper->children[reaper->left - 1].reap.behavior ==
+                     reaper->children[reaper->left / 2].reap.behavior;
+    size_t count =
+        hti_stop_pace_next(&reaper->pace, self->node, reaper->left, are_alike);
 
     while (count-- > 0) {
         struct child *child = &reaper->children[--reaper->first];

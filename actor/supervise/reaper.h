@@ -17,6 +17,7 @@
 struct hti_reap {
     ht_ref ref;
     uint32_t shutdown_ms;
+    const ht_behavior *behavior; /* It is only compared, and may be NULL. */
 };
 
 /* Starts a reaper, even while the node is stopping.  The array is copied.  If

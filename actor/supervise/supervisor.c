@@ -74,8 +74,8 @@ static void sup_free(struct hti_sup *sup, ht_actor *self)
         }
         ht_unlink(self, child->ref);
         if (reap != NULL) {
-            reap[count].ref = child->ref;
-            reap[count++].shutdown_ms = child->shutdown_ms;
+            reap[count++] = (struct hti_reap){child->ref, child->shutdown_ms,
+                                              child->actor.behavior};
         } else {
             ht_stop(ht_actor_node(self), child->ref, NULL);
         }

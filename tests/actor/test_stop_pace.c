@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A tree that must stop by a deadline keeps its order if it can, and otherwise
  * stops in batches.  Its leaves take their time on the test's clock. */
+#include <sys/param.h>
+
 #include "actor/run/lifecycle.h"
 #include "actor/runtime.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
-enum { LEAVES_MAX = 1500, TICK_MS = 50, DRAIN_MS = 25000 };
+enum { LEAVES_MAX = 1500, TICK_MS = 50, DRAIN_MS = 25000, CONNECTIONS = 4 };
 
 /* The leaves are numbered from the oldest on. */
 static struct leaf {
@@ -14,6 +16,12 @@ static struct leaf {
     uint64_t pid;
     uint64_t ends_ms; /* 0: it is not ending */
 } leaves[LEAVES_MAX];
+
+/* If there are connections, the leaves take turns at them. */
+static unsigned connections, uses;
+static uint64_t free_ms[CONNECTIONS];
+/* The children from this one on have a behavior of their own. */
+static unsigned first_listener;
 
 static struct host host;
 static ht_node *node;
@@ -39,12 +47,20 @@ static void leaf_terminate(ht_actor *self, const ht_exit *why)
         ended++;
     } else {
         leaf->ends_ms = ht_now_ms(node) + leaf->takes_ms;
+        if (connections != 0) {
+            uint64_t *at_ms = &free_ms[uses++ % connections];
+
+            leaf->ends_ms = MAX(leaf->ends_ms, *at_ms + leaf->takes_ms);
+            *at_ms = leaf->ends_ms;
+        }
         hti_actor_defer_end(self);
     }
 }
 
 static const ht_behavior leaf = {.init = leaf_init,
                                  .terminate = leaf_terminate};
+static const ht_behavior listener = {.init = leaf_init,
+                                     .terminate = leaf_terminate};
 
 static void plan(unsigned count, uint32_t takes_ms)
 {
@@ -68,6 +84,9 @@ static ht_ref supervise(unsigned count, const ht_behavior *behavior, void *arg)
         children[i] = (ht_child_spec){
             .id = ids[i],
             .actor = {.behavior = i > 0 ? behavior : &leaf, .arg = arg}};
+        if (i >= first_listener) {
+            children[i].actor.behavior = &listener;
+        }
     }
     CHECK_OK(
         ht_supervisor_start(node,
@@ -151,6 +170,8 @@ static int setup(void **state)
     CHECK_OK(host_start(&host, &config));
     node = host.node;
     planned = started = ended = out_of_order = warnings = 0;
+    connections = 0;
+    first_listener = LEAVES_MAX;
     plan(1, TICK_MS);
     return 0;
 }
@@ -210,6 +231,14 @@ TEST(test_slow_listeners_may_take_nearly_half_of_the_time)
     stops(flat_tree(), DRAIN_MS, IN_ORDER);
 }
 
+TEST(test_many_listeners_do_not_set_the_pace_of_other_code)
+{
+    plan(1000, 0);
+    first_listener = planned;
+    plan(50, 200);
+    stops(flat_tree(), DRAIN_MS, IN_ORDER);
+}
+
 TEST(test_a_stop_without_a_deadline_keeps_its_order)
 {
     plan(40, 1000);
@@ -223,6 +252,13 @@ TEST(test_a_wide_tree_ends_in_time)
     plan(400, 100);
     stops(supervise(400, &client, &(struct branches){1, 1}), DRAIN_MS,
           IN_BATCHES);
+}
+
+TEST(test_sessions_that_share_a_few_connections_end_in_time)
+{
+    connections = CONNECTIONS;
+    plan(360, 200);
+    stops(flat_tree(), DRAIN_MS, IN_BATCHES);
 }
 
 TEST(test_batches_leave_time_for_a_slow_oldest_child)
