@@ -129,6 +129,15 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
     return (int)cut_to(batch, iov, hti_stream_peek(out, iov, max));
 }
 
+static void wake_broadcasters(struct hti_link *link)
+{
+    if (link->fanout.is_awaited && !hti_fanout_is_full(&link->fanout)) {
+        link->fanout.is_awaited = false;
+        hti_rt_writable(link->cluster->node,
+                        (ht_ref){link->handle, HTI_PID_OF_MANY});
+    }
+}
+
 static void drained(struct hti_link *link)
 {
     uint64_t pid;
@@ -139,11 +148,7 @@ static void drained(struct hti_link *link)
             hti_rt_writable(link->cluster->node, (ht_ref){link->handle, pid});
         }
     }
-    if (link->fanout.is_awaited && !hti_fanout_is_full(&link->fanout)) {
-        link->fanout.is_awaited = false;
-        hti_rt_writable(link->cluster->node,
-                        (ht_ref){link->handle, HTI_PID_OF_MANY});
-    }
+    wake_broadcasters(link);
     if (atomic_load(&link->is_awaited)) {
         hti_router_drained(link);
     }
@@ -280,11 +285,20 @@ static uint64_t kernel_rtt_ns(const struct hti_link *link)
                : link->trip.ping_ns;
 }
 
+/* A broken link counts as very distant.  Otherwise a few casts would fill its
+ * account, and their sender would stop feeding the members on healthy nodes. */
+void hti_link_limit_fanout(struct hti_link *link)
+{
+    hti_fanout_set_rtt(&link->fanout,
+                       link->is_broken ? UINT32_MAX : link->window.rtt_ns,
+                       link->cluster->config.outbox_bytes_max);
+    wake_broadcasters(link);
+}
+
 void hti_link_set_rtt(struct hti_link *link)
 {
     link->window.rtt_ns = hti_trip_ns(&link->trip, kernel_rtt_ns(link));
-    hti_fanout_set_rtt(&link->fanout, link->window.rtt_ns,
-                       link->cluster->config.outbox_bytes_max);
+    hti_link_limit_fanout(link);
 }
 
 /* Lets the link write again if its probe has just ended. */

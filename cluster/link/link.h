@@ -41,6 +41,9 @@ HT_MUSTUSE ht_err hti_link_write_first(struct hti_link *link,
                                        size_t len);
 /* Tells the window the round trip, after a ping or with a new connection. */
 void hti_link_set_rtt(struct hti_link *link);
+/* Sets the limit of waiting broadcasts, after the link has broken or resumed.
+ */
+void hti_link_limit_fanout(struct hti_link *link);
 bool hti_link_sleep(struct hti_link *link);
 /* Detaches the link and closes its connections.  The link leaves the cluster's
  * list when its last connection has closed. */

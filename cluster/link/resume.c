@@ -266,6 +266,7 @@ void hti_link_broke(struct hti_link *link,
     hti_cluster_unlock(c);
     if (!was_broken) {
         hti_rt_node_reach(c->node, link->handle, HTI_REACH_BROKEN);
+        hti_link_limit_fanout(link);
         hti_log(hti_rt_log(c->node), HT_LOG_DEBUG, "HT-NODE-BROKEN",
                 "name=\"%s\" err=%s text=\"%s\"", link->name, ht_errname(why),
                 text == NULL ? "" : text);
@@ -301,6 +302,7 @@ void hti_link_mended(struct hti_link *link)
     hti_cluster_unlock(c);
     if (was_broken) {
         hti_rt_node_reach(c->node, link->handle, HTI_REACH_WELL);
+        hti_link_limit_fanout(link);
         /* Silence counts from now. */
         atomic_store_explicit(&link->heard_ms, link->now_ms,
                               memory_order_relaxed);

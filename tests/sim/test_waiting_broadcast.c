@@ -161,6 +161,21 @@ TEST(test_a_sender_that_does_not_wait_keeps_its_room)
     }
 }
 
+/* The sender also feeds the members on healthy nodes. */
+TEST(test_a_broken_link_has_room_for_an_outbox_of_copies)
+{
+    for (uint32_t seed = 1; seed <= 3; seed++) {
+        const unsigned fit = OUTBOX_BYTES / 100 / 1000;
+
+        prepare(seed, (struct plan){100, 2 * fit, 1000, .latency_ms = 1});
+        ht_sim_pause(sim, 1, 4000);
+        start_feeding();
+        ht_sim_run(sim, 3500);
+        assert_in_range(sent, fit, fit * 9 / 8);
+        expect_all(3000);
+    }
+}
+
 TEST(test_a_frozen_peer_causes_no_timeout_while_the_outbox_has_room)
 {
     prepare(1, (struct plan){100, 10, LARGE, .timeout_ms = 100});
