@@ -42,7 +42,7 @@ struct stop {
     unsigned kinds;     /* HTI_WORK_* that the present wait is for */
     bool awaits_output; /* That wait is also for the outboxes. */
     bool has_cut;       /* The grace is over. */
-    bool has_brief;     /* Work of ht_set_brief_work() has outlasted a grace. */
+    bool is_brief_done; /* The work of ht_set_brief_work() has ceased. */
     uint64_t sweeps_ms; /* when the next sweep is due */
 };
 
@@ -160,9 +160,9 @@ static ht_err finish(struct stop *s, uint64_t until_ms)
     (void)await(s, HTI_WORK_ANY | HTI_WORK_OF_LAST,
                 ht_now_ms(s->node) +
                     MIN(LAST_MS, hti_stop_left_ms(s->node, until_ms) / 4));
-    s->has_brief = await(s, HTI_WORK_ANY | HTI_WORK_BRIEF,
-                         ht_now_ms(s->node) +
-                             hti_work_grace_ms(s->node, until_ms)) != HT_OK;
+    s->is_brief_done = await(s, HTI_WORK_ANY | HTI_WORK_BRIEF,
+                             ht_now_ms(s->node) +
+                                 hti_work_grace_ms(s->node, until_ms)) == HT_OK;
     err = await_work(s, 0, until_ms);
     if (err != HT_OK) {
         return err;
@@ -180,16 +180,15 @@ static ht_err finish_rest(struct stop *s, uint64_t until_ms)
     if (err == HT_OK) {
         err = await_work(s, HTI_WORK_OF_LAST, until_ms);
     }
-    /* This work gets the time that is left.  It may never cease, so it does not
-     * fail the drain. */
-    if (s->has_brief &&
-        await(s, HTI_WORK_ANY | HTI_WORK_OF_LAST | HTI_WORK_BRIEF, until_ms) !=
-            HT_OK) {
-        hti_work_log_cut(s->node, HTI_WORK_BRIEF);
-    }
-    if (err != HT_OK || s->has_cut) {
-        hti_work_log_cut(s->node,
-                         err != HT_OK ? HTI_WORK_ANY : HTI_WORK_ERRANDS);
+    /* The work of ht_set_brief_work() gets the time that is left.  It may never
+     * cease, so it does not fail the drain. */
+    if (err != HT_OK ||
+        (!s->is_brief_done &&
+         await(s, HTI_WORK_ANY | HTI_WORK_OF_LAST | HTI_WORK_BRIEF, until_ms) !=
+             HT_OK)) {
+        hti_work_log_cut(s->node, HTI_WORK_ANY | HTI_WORK_BRIEF);
+    } else if (s->has_cut) {
+        hti_work_log_cut(s->node, HTI_WORK_ERRANDS);
     }
     return err;
 }

@@ -344,6 +344,27 @@ TEST(test_writes_from_init_get_all_of_the_time)
     assert_int_equal(finished, 1);
 }
 
+static ht_err work_long(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_reply reply;
+
+    (void)self, (void)msg, (void)call;
+    CHECK(ht_ask_wait(node, &(ht_dest){.name = "slow", .timeout_ms = 9000},
+                      "Never", NULL, 0, &reply) == HT_ETIMEDOUT);
+    ht_reply_fini(&reply);
+    return HT_OK;
+}
+
+TEST(test_writes_from_init_outlast_other_work_that_ends_late)
+{
+    static const ht_behavior worker = {.handle = work_long};
+
+    write_from_init_for(9800);
+    CHECK_OK(ht_cast(node, spawn(&worker), "Work", NULL, 0));
+    CHECK(drain_ms(node, 10000) < 10000);
+    assert_int_equal(finished, 1);
+}
+
 static void write_for_a_while(ht_actor *self, void *arg)
 {
     writes_until_ms = ht_sim_now_ms(sim) + 3000;
