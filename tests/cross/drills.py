@@ -271,7 +271,8 @@ def move_and_back(scene, placement):
     if drill.a.run("kv", "get", "hardtack/entity/store/storage").out.strip() == "store":
         raise Failed("the type has not left the store")
     move_type(drill, "")
-    drill.finish(may_fail=CALLER_ENDED + "|has paused store")
+    # A host stops while its own calls wait for the pause.  Its caller may hear that before it ends.
+    drill.finish(may_fail=CALLER_ENDED + "|the node stops|has paused store")
 
 
 # ---- full disks
