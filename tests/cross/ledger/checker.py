@@ -10,6 +10,8 @@ from harness import LIMIT_S, Failed, until
 
 from ledger.load import NEVER_MS
 
+LEASE_S = 3  # This is the default of the hosts.
+
 
 def storage_of(ledger):
     return ledger.partition("/")[0]
@@ -39,6 +41,11 @@ class Loss:
     def covers_call(self, call):
         return self.covers(storage_of(call.ledger), call.sent, call.ended)
 
+    def may_be_shown_by(self, read):
+        """After the store has stopped, a host still answers reads from its memory until its lease ends."""
+        storage = storage_of(read.ledger)
+        return self.covers(storage, read.sent - (LEASE_S if storage == "store" else 0), read.ended)
+
 
 def wrong_writes(writes, final, loss):
     """Each write is done once at most, and an answered write stays at the place that its answer has named."""
@@ -65,7 +72,7 @@ def wrong_reads(reads, writes, final, loss):
     for read in reads:
         if read.answer is None:
             continue
-        if read.answer != final[:len(read.answer)] and not loss.covers_call(read):
+        if read.answer != final[:len(read.answer)] and not loss.may_be_shown_by(read):
             yield f"{read} has shown {sorted(set(read.answer) - set(final))}, which is lost, or another order"
         shown = set(read.answer)
         for write in kept:
