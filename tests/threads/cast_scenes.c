@@ -78,7 +78,9 @@ void play_casts(void)
 
     casts_per_sender = between(1, is_long ? 150 : 12);
     if (!is_long && one_in(4)) {
-        cast_bytes += between(0, 200000);
+        /* Two forwarded casts must fit into six outboxes of 64 KiB, or the
+         * second may be dropped (docs/limits.md). */
+        cast_bytes += between(0, 190000);
     }
     spawn_target((ht_actor_spec){.behavior = &receiver,
                                  .mailbox_messages_max = between(0, 4)});
