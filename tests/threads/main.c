@@ -5,6 +5,7 @@
  *   scenes NAME SEED          plays in this process, and prints a trace
  *   scenes NAME FIRST LAST    plays each seed in a process of its own */
 #include <inttypes.h>
+#include <signal.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -200,6 +201,9 @@ static bool passes(const struct scene *scene, uint64_t seed)
         _exit(0);
     }
     MUST(child > 0 && waitpid(child, &status, 0) == child);
+    if (WIFSIGNALED(status)) {
+        psignal(WTERMSIG(status), "a signal has ended the run");
+    }
     return status == 0;
 }
 

@@ -22,11 +22,12 @@
 /* The address from which the present function was called. */
 #define CALLER ((uintptr_t)__builtin_return_address(0))
 
-/* The function that ours has replaced, or NULL if there is none. */
+/* The function that ours has replaced, or NULL if there is none.  A new thread
+ * uses this before it is chosen, and so beside another thread. */
 #define REAL(name)                                                             \
     __extension__({                                                            \
-        static void *real_;                                                    \
-        static bool is_known_;                                                 \
+        static void *_Atomic real_;                                            \
+        static _Atomic bool is_known_;                                         \
         if (!is_known_) {                                                      \
             real_ = dlsym(RTLD_NEXT, #name);                                   \
             is_known_ = true;                                                  \
