@@ -8,8 +8,8 @@
 #include "addons/entity/instance/instance.h"
 #include "base/data/tree.h"
 
-#define HTE_END_REASON_MAX 220 /* bytes of the reason why the actor has ended  \
-                                */
+/* The reason why the actor has ended has at most so many bytes. */
+#define HTE_END_REASON_MAX 220
 
 struct instance {
     ht_layer layer;
