@@ -82,6 +82,11 @@ void play_casts(void)
          * second may be dropped (docs/limits.md). */
         cast_bytes += between(0, 190000);
     }
+    /* Such casts can fill the room above a small outbox too.  ht_cast_wait()
+     * then tries again after up to 50 ms, which is no lost wake. */
+    if (far != near && cast_bytes > 65536) {
+        shuffle_add_patience(100);
+    }
     spawn_target((ht_actor_spec){.behavior = &receiver,
                                  .mailbox_messages_max = between(0, 4)});
     if (one_in(3)) {

@@ -56,6 +56,11 @@ void shuffle_set_patience(unsigned ms)
     waited_ns = 0;
 }
 
+void shuffle_add_patience(unsigned ms)
+{
+    patience_ns += ms * MS;
+}
+
 void shuffle_note_progress(void)
 {
     waited_ns = 0;

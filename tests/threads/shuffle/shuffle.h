@@ -21,6 +21,7 @@ void shuffle_begin(uint64_t seed, bool traces);
 /* From now on, the program is aborted if all threads wait for longer than this
  * in sum without progress.  So no heartbeat or timeout can hide a lost wake. */
 void shuffle_set_patience(unsigned ms);
+void shuffle_add_patience(unsigned ms);
 void shuffle_note_progress(void);
 /* Returns a number below n that depends only on the seed. */
 unsigned shuffle_random(unsigned n);
