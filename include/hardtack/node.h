@@ -471,7 +471,8 @@ HT_API void ht_node_stop(ht_node *node);
  * gone, and a blocking job or a call with a callback that a handler has begun.
  * The node then logs HT-NODE-CUT, and the result is still HT_OK.  It does not
  * wait for timers, sleeps, or the jobs and calls of init and of timers, nor for
- * a silent peer.  Casts that arrive after the drain may be lost.
+ * a silent peer.  The program's requests to the store get all of the time.
+ * Casts that arrive after the drain may be lost.
  *
  * Blocks for at most timeout_ms; 0 selects ht_config.drain_ms.  Returns
  * HT_ETIMEDOUT if other work was still left, and HT_EINVAL in an actor's
