@@ -300,7 +300,10 @@ def f(self, old: int): open("migrated", "w")
         command = await self.process(
             CLI, "upgrade", "shop", "--node", node, stdout=PIPE, stderr=PIPE
         )
-        self.assertIn(b"still checking, after 1 ", await command.stderr.readline())
+        # On a slow machine, the first lines come before the check has read a state.
+        while b"still checking, after 0 " in (line := await command.stderr.readline()):
+            pass
+        self.assertIn(b"still checking, after 1 ", line)
         await asyncio.to_thread(gate.write_text, "")
         self.assertIn(b"upgraded shop", await command.stdout.read())
         self.assertEqual(await command.wait(), 0)
