@@ -18,6 +18,6 @@ $(SHUFFLE_OBJS) $(NO_SANITIZER): private override CFLAGS = -O2 -g -fno-omit-fram
 
 # The addresses in a trace are fixed, so that addr2line can explain them.
 $(SCENES)/quick $(SCENES)/sanitized: $(SCENE_OBJS) $(SHUFFLE_OBJS) $(LIB_A)
-	$(Q)$(CC) -no-pie -Wl,-z,now $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIB_A) $(LIBS)
+	$(Q)$(CC) -no-pie -Wl,-z,now,--wrap=free $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIB_A) $(LIBS)
 $(SCENES)/quick: $(NO_SANITIZER)
 $(SCENES)/quick: private override SAN =

@@ -6,6 +6,7 @@
  * the store happens before the load.  Once a second thread has seen a store,
  * all threads see it, as on arm64. */
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -34,10 +35,14 @@ struct cell {
     uint64_t step; /* It is 0 once all threads see the store. */
     const struct thread *writer;
     int order;
+    bool is_recent;
+    struct cell *next_recent;
 };
 
 static struct clock clocks[CLOCK_THREADS];
 static uint64_t all_synced_step;
+/* This list has each cell whose store some thread may not see yet. */
+static struct cell *recent;
 
 static struct clock *my_clock(void)
 {
@@ -116,6 +121,11 @@ static void note_write(const volatile void *address,
     if (cell == NULL) {
         return;
     }
+    if (!cell->is_recent) {
+        cell->is_recent = true;
+        cell->next_recent = recent;
+        recent = cell;
+    }
     merge(&cell->before.released, &cell->latest.released);
     cell->before.value = before;
     cell->latest.value = after;
@@ -179,6 +189,36 @@ void memory_sync(void)
 void memory_sync_all(void)
 {
     all_synced_step = shuffle.steps;
+}
+
+/* Makes the stores to a block visible to all threads. */
+static void settle(uintptr_t block, size_t size)
+{
+    struct cell **link = &recent, *cell;
+
+    while ((cell = *link) != NULL) {
+        if ((uintptr_t)cell->address - block < size ||
+            cell->step + STALE_STEPS <= shuffle.steps) {
+            cell->step = 0;
+            cell->is_recent = false;
+            *link = cell->next_recent;
+        } else {
+            link = &cell->next_recent;
+        }
+    }
+}
+
+/* The linker puts this in the place of free().  C11 orders a free() before the
+ * next allocation of that memory, so its next owner gets no stale value. */
+void free_in_model(void *block) __asm__("__wrap_free");
+void real_free(void *block) __asm__("__real_free");
+
+void free_in_model(void *block)
+{
+    if (me != NULL && block != NULL) {
+        settle((uintptr_t)block, malloc_usable_size(block));
+    }
+    real_free(block);
 }
 
 /* ---- the functions that the compiler calls ------------------------------ */
