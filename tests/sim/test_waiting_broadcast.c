@@ -176,6 +176,17 @@ TEST(test_a_broken_link_has_room_for_an_outbox_of_copies)
     }
 }
 
+TEST(test_slow_members_behind_a_resumed_link_get_all)
+{
+    for (uint32_t seed = 1; seed <= 3; seed++) {
+        prepare(seed,
+                (struct plan){10, 170, LARGE, .work_ms = 100, .latency_ms = 1});
+        ht_sim_pause(sim, 1, 4000);
+        start_feeding();
+        expect_all(25000);
+    }
+}
+
 TEST(test_a_frozen_peer_causes_no_timeout_while_the_outbox_has_room)
 {
     prepare(1, (struct plan){100, 10, LARGE, .timeout_ms = 100});
