@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* poll.c - notes the items that wait at the start of a poll, and finds out
- * whether they are finished (poll.h). */
+ * whether they are finished.  It lets actors rest that would only hold those
+ * items up (poll.h). */
 #include "actor/run/poll.h"
 
 #include <stdlib.h>
 
 #include "actor/mailbox/inbox.h"
+#include "actor/run/wait.h"
+#include "actor/sched/run_queue.h"
 #include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
 
@@ -17,6 +20,8 @@
  * loop would never reach its goal. */
 struct hti_goal {
     uint64_t pid, handled, resumed;
+    bool has_rested; /* The slot is in the list hti_poll.rested. */
+    ht_actor *next_rested;
 };
 
 static uint64_t resumed_of(const ht_actor *a)
@@ -54,8 +59,10 @@ static void note(struct hti_poll *p, ht_actor *a, unsigned *looks)
     /* A callback that has waited goes on without an item. */
     count = count > 0 ? count : a->has_inbox;
     if (a->index < p->goals_count) {
-        p->goals[a->index] = (struct hti_goal){a->self_pid, a->handled + count,
-                                               resumed_of(a) + count};
+        p->goals[a->index] =
+            (struct hti_goal){.pid = a->self_pid,
+                              .handled = a->handled + count,
+                              .resumed = resumed_of(a) + count};
     }
 }
 
@@ -88,10 +95,11 @@ void hti_poll_note_backlog(struct hti_sched *s)
     hti_spin_unlock(&s->lock);
     p->phase = HTI_POLL_CATCHES_UP;
     /* The first actor must not count as slow for the time of the counting. */
+    p->began_ns = hti_thread.round.began_ns;
     hti_thread.round.timed_ns = hti_now(s->node);
 }
 
-static bool is_behind(const struct hti_poll *p, const ht_actor *a)
+static bool misses_goal(const struct hti_poll *p, const ht_actor *a)
 {
     const struct hti_goal *goal =
         a->index < p->goals_count ? &p->goals[a->index] : NULL;
@@ -100,22 +108,79 @@ static bool is_behind(const struct hti_poll *p, const ht_actor *a)
            goal->handled > a->handled && goal->resumed > resumed_of(a);
 }
 
+static bool is_behind(const struct hti_poll *p, ht_actor *a)
+{
+    return p->is_uncounted || misses_goal(p, a) || misses_goal(p, owner_of(a));
+}
+
 static bool any_is_behind(const struct hti_poll *p,
                           const struct hti_run_queue *list)
 {
     ht_actor *a;
 
     STAILQ_FOREACH (a, list, run_entry) {
-        if (p->is_uncounted || is_behind(p, a) || is_behind(p, owner_of(a))) {
+        if (is_behind(p, a)) {
             return true;
         }
     }
     return false;
 }
 
-void hti_poll_track(ht_node *node, bool on)
+/* Returns whether the slice has made the actor's only work: its callback
+ * yields, or its one message has arrived while it ran. */
+static bool keeps_itself_busy(const ht_actor *a)
 {
-    node->scheds->poll.phase = on ? HTI_POLL_BEGINS : HTI_POLL_NONE;
+    const struct hti_wait *wait =
+        a->has_inbox ? hti_inbox_wait(hti_inbox_of(a)) : NULL;
+    uint64_t messages = HTI_LOAD_MESSAGES(a->load);
+
+    if (wait != NULL) {
+        return messages == 0 && wait->kind == HTI_WAIT_PAUSE && wait->expired;
+    }
+    return messages == 1 && a->run_state == HTI_RUN_QUEUED;
+}
+
+/* No actor rests while the node drains, which would take it for finished. */
+bool hti_poll_try_rest(struct hti_poll *p, ht_actor *a)
+{
+    struct hti_goal *goal;
+
+    if (hti_thread.round.timed_ns < p->began_ns + HTI_ROUND_NS ||
+        a->index >= p->goals_count || a->urgent || a->control != 0 ||
+        a->node->drains_until_ms != 0 || !keeps_itself_busy(a) ||
+        is_behind(p, a)) {
+        return false;
+    }
+    goal = &p->goals[a->index];
+    if (!goal->has_rested) {
+        goal->has_rested = true;
+        goal->next_rested = p->rested;
+        p->rested = a;
+    }
+    atomic_exchange(&a->run_state, HTI_RUN_IDLE);
+    return true;
+}
+
+void hti_poll_begin(ht_node *node)
+{
+    node->scheds->poll.phase = HTI_POLL_BEGINS;
+}
+
+bool hti_poll_end(ht_node *node)
+{
+    struct hti_poll *p = &node->scheds->poll;
+    bool has_work = p->rested != NULL;
+    ht_actor *a;
+
+    p->phase = HTI_POLL_NONE;
+    while ((a = p->rested) != NULL) {
+        p->rested = p->goals[a->index].next_rested;
+        p->goals[a->index].has_rested = false;
+        if (hti_actor_alert(a)) {
+            hti_schedule_anywhere(a, HTI_PLACE_BUSY);
+        }
+    }
+    return has_work;
 }
 
 bool hti_poll_has_backlog(const ht_node *node)

@@ -126,6 +126,8 @@ struct hti_poll {
     bool is_uncounted; /* Too many actors were queued, so all may run. */
     uint32_t goals_count;
     struct hti_goal *goals; /* by the index of the slot */
+    ht_actor *rested;       /* The goals link this list. */
+    uint64_t began_ns;
 };
 
 struct hti_sched {
@@ -229,7 +231,7 @@ enum __attribute__((packed)) hti_lifecycle {
  * sender puts it into a run queue; otherwise the runner will check the mailbox
  * again.  The runner sets RUNNING before it checks the mailbox.  It gives the
  * slot up by changing RUNNING to IDLE, which fails if an item was pushed
- * meanwhile. */
+ * meanwhile.  Only a poll makes a slot IDLE that has work (run/poll.h). */
 enum hti_run_state {
     HTI_RUN_IDLE,    /* in no queue, nobody runs it */
     HTI_RUN_QUEUED,  /* in a run queue, or its runner must look again */

@@ -12,14 +12,13 @@
 
 static struct host host;
 static ht_node *node;
-static unsigned jobs, repeats, repeats_at_last_job;
+static unsigned jobs, repeats;
 
 static ht_err on_timer(ht_actor *self, const ht_event *event)
 {
     (void)self, (void)event;
     host.now_ns += JOB_NS;
     jobs++;
-    repeats_at_last_job = repeats;
     return HT_OK;
 }
 
@@ -58,22 +57,22 @@ static void poll_once(void)
 {
     unsigned rounds = 0;
 
-    hti_poll_track(node, true);
+    hti_poll_begin(node);
     do {
         (void)hti_sched_round(node, 0, 4096);
         CHECK(++rounds < 1000);
     } while (hti_poll_has_backlog(node));
-    hti_poll_track(node, false);
+    (void)hti_poll_end(node);
 }
 
-/* Polls once, beside two actors that always have work.  They get their turns
- * while the backlog lasts, and then only the rest of that round. */
+/* Polls once, beside two actors that always have work.  They get the time of
+ * one round and a last slice each, however long the backlog is. */
 static void check_poll(unsigned want)
 {
     start((ht_actor_spec){.behavior = &repeater}, 1);
     start((ht_actor_spec){.behavior = &repeater, .waits = true}, 1);
     poll_once();
-    CHECK(repeats - repeats_at_last_job <= ROUND_JOBS + HTI_STRIDE_MAX);
+    CHECK(repeats <= ROUND_JOBS + 2 * HTI_STRIDE_MAX);
     assert_int_equal(jobs, want);
     CHECK(repeats >= 2);
 }
@@ -81,7 +80,7 @@ static void check_poll(unsigned want)
 static int setup(void **state)
 {
     (void)state;
-    jobs = repeats = repeats_at_last_job = 0;
+    jobs = repeats = 0;
     node = host_new(&host);
     return 0;
 }
@@ -118,7 +117,7 @@ static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     (void)msg, (void)call;
     host.now_ns += 2 * HTI_SLICE_NS;
-    CHECK_OK(ht_cast(node, *(ht_ref *)ht_state(self), "", NULL, 0));
+    CHECK_OK(ht_cast(node, *(ht_ref *)ht_state(self), "Job", NULL, 0));
     return HT_OK;
 }
 
@@ -132,6 +131,41 @@ TEST(test_the_next_stage_runs_although_it_had_no_backlog)
     poll_once();
     poll_once();
     assert_int_equal(jobs, JOBS);
+}
+
+static ht_err work_and_repeat(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return ht_msg_variant(msg)[0] != 0 ? work(self, msg, call)
+                                       : repeat(self, msg, call);
+}
+
+TEST(test_a_next_stage_that_casts_to_itself_keeps_up)
+{
+    static const ht_behavior first_stage = {.handle = pass_on};
+    static const ht_behavior busy_stage = {.handle = work_and_repeat};
+    ht_ref next = start(
+        (ht_actor_spec){.behavior = &busy_stage, .mailbox_messages_max = 16},
+        1);
+
+    start((ht_actor_spec){.behavior = &first_stage, .arg = &next}, JOBS);
+    poll_once();
+    poll_once();
+    assert_int_equal(jobs, JOBS);
+}
+
+TEST(test_actors_that_have_rested_go_on_in_the_next_poll)
+{
+    for (int waits = 0; waits < 2; waits++) {
+        ht_ref ref =
+            start((ht_actor_spec){.behavior = &repeater, .waits = waits}, 1);
+
+        start((ht_actor_spec){.behavior = &worker}, 10 * JOBS);
+        poll_once();
+        repeats = 0;
+        poll_once();
+        CHECK(repeats >= ROUND_JOBS);
+        CHECK_OK(ht_kill(node, ref));
+    }
 }
 
 TEST(test_many_actors)
