@@ -471,7 +471,8 @@ HT_API void ht_node_stop(ht_node *node);
  * gone, and a blocking job or a call with a callback that a handler has begun.
  * The node then logs HT-NODE-CUT, and the result is still HT_OK.  It does not
  * wait for timers, sleeps, or the jobs and calls of init and of timers, nor for
- * a silent peer.  The program's requests to the store get all of the time.
+ * a silent peer.  The program's requests to the store get all of the time.  If
+ * only those of init or of timers are left then, the result is HT_OK too.
  * Casts that arrive after the drain may be lost.
  *
  * Blocks for at most timeout_ms; 0 selects ht_config.drain_ms.  Returns
@@ -519,7 +520,8 @@ HT_API int ht_node_fd(ht_node *node);
  * Does the pending work of a single-threaded node, and runs its actors'
  * callbacks in the calling thread.  It handles the messages that were waiting
  * when it was called, for up to about 10 ms.  Work that arises meanwhile runs
- * beside them, and then for about half a millisecond.  If work is left,
+ * beside them, and then for about half a millisecond.  An actor that only casts
+ * to itself or yields gets about half a millisecond in all.  If work is left,
  * ht_node_fd() stays readable.  If no work is pending, it waits for at most
  * timeout_ms.  Returns HT_EINVAL if the node is not single-threaded, or inside
  * an actor's callback.
