@@ -180,7 +180,7 @@ void hti_tap_news_fini(struct hti_tap_news *news);
 
 /* ---- waits and slow callbacks (any thread) ------------------------------- */
 
-/* Returns whether the actor waits for an answer. */
+/* Returns whether the actor waits for an answer, or for the end of a poll. */
 bool hti_wait_is_busy(const ht_actor *actor);
 /* Writes what the actor waits for, or "". */
 void hti_wait_describe(const ht_actor *actor, char *text, size_t size);

@@ -138,7 +138,7 @@ hti_groups_each(ht_node *node,
 
 /* What a wait points to is valid only while it lasts. */
 struct copy {
-    enum hti_wait_kind kind;
+    bool is_busy;
     char what[64], name[HTI_NAME_BYTES_MAX + 1];
     ht_ref callee;
 };
@@ -169,7 +169,8 @@ static bool copy_wait(const ht_actor *a, struct copy *ret_copy)
     hti_spin_lock(&in->lock);
     wait = hti_inbox_wait(in);
     if (wait != NULL) {
-        *ret_copy = (struct copy){.kind = wait->kind};
+        *ret_copy = (struct copy){.is_busy = wait->kind <= HTI_WAIT_ANSWER ||
+                                             wait->rests};
         strncat(ret_copy->what, wait->what, sizeof(ret_copy->what) - 1);
         if (wait->call != NULL) {
             copy_call(wait->call, wait->what, ret_copy);
@@ -183,7 +184,7 @@ bool hti_wait_is_busy(const ht_actor *a)
 {
     struct copy copy;
 
-    return copy_wait(a, &copy) && copy.kind <= HTI_WAIT_ANSWER;
+    return copy_wait(a, &copy) && copy.is_busy;
 }
 
 void hti_wait_describe(const ht_actor *a, char *text, size_t size)

@@ -34,6 +34,7 @@ struct hti_wait {
     enum hti_wait_kind kind;
     _Atomic bool signalled;
     bool expired;
+    bool rests; /* see run/poll.h; the inbox's lock guards it */
     struct hti_timer *timer;
     ht_node *node;
     struct hti_latch latch;

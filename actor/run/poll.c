@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "actor/mailbox/inbox.h"
-#include "actor/run/wait.h"
+#include "actor/mailbox/wait_signal.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
@@ -94,8 +94,8 @@ void hti_poll_note_backlog(struct hti_sched *s)
     }
     hti_spin_unlock(&s->lock);
     p->phase = HTI_POLL_CATCHES_UP;
-    /* The first actor must not count as slow for the time of the counting. */
     p->began_ns = hti_thread.round.began_ns;
+    /* The first actor must not count as slow for the time of the counting. */
     hti_thread.round.timed_ns = hti_now(s->node);
 }
 
@@ -128,10 +128,8 @@ static bool any_is_behind(const struct hti_poll *p,
 
 /* Returns whether the slice has made the actor's only work: its callback
  * yields, or its one message has arrived while it ran. */
-static bool keeps_itself_busy(const ht_actor *a)
+static bool keeps_itself_busy(const ht_actor *a, const struct hti_wait *wait)
 {
-    const struct hti_wait *wait =
-        a->has_inbox ? hti_inbox_wait(hti_inbox_of(a)) : NULL;
     uint64_t messages = HTI_LOAD_MESSAGES(a->load);
 
     if (wait != NULL) {
@@ -140,23 +138,26 @@ static bool keeps_itself_busy(const ht_actor *a)
     return messages == 1 && a->run_state == HTI_RUN_QUEUED;
 }
 
-/* No actor rests while the node drains, which would take it for finished. */
 bool hti_poll_try_rest(struct hti_poll *p, ht_actor *a)
 {
-    struct hti_goal *goal;
+    struct hti_inbox *in = hti_inbox_of(a);
+    struct hti_wait *wait = a->has_inbox ? hti_inbox_wait(in) : NULL;
 
     if (hti_thread.round.timed_ns < p->began_ns + HTI_ROUND_NS ||
-        a->index >= p->goals_count || a->urgent || a->control != 0 ||
-        a->node->drains_until_ms != 0 || !keeps_itself_busy(a) ||
+        a->index >= p->goals_count || p->goals[a->index].has_rested ||
+        a->urgent || a->control != 0 || !keeps_itself_busy(a, wait) ||
         is_behind(p, a)) {
         return false;
     }
-    goal = &p->goals[a->index];
-    if (!goal->has_rested) {
-        goal->has_rested = true;
-        goal->next_rested = p->rested;
-        p->rested = a;
+    /* A drain sees a waiting message, but would take a yield for a sleep. */
+    if (wait != NULL) {
+        hti_spin_lock(&in->lock);
+        wait->rests = true;
+        hti_spin_unlock(&in->lock);
     }
+    p->goals[a->index].has_rested = true;
+    p->goals[a->index].next_rested = p->rested;
+    p->rested = a;
     atomic_exchange(&a->run_state, HTI_RUN_IDLE);
     return true;
 }

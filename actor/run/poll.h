@@ -10,8 +10,9 @@
  * Such an actor, or one that yields in a loop, would also take an equal share
  * of the poll's limited time, so a program that polls once in each frame would
  * fall behind.  Therefore it rests after the time of one round: its slot
- * becomes idle, although it has work.  Any new item wakes it, and so does the
- * end of the poll.
+ * becomes idle, although it has work.  The end of the poll wakes it, and so
+ * does any new item.  It does not rest again in that poll, because it may need
+ * many steps for that item.
  *
  * Only the thread that polls a single-threaded node may use this. */
 #ifndef HTI_ACTOR_RUN_POLL_H

@@ -285,6 +285,7 @@ ht_err hti_wait_until(struct hti_wait *wait,
     wait->kind = kind;
     wait->timer = NULL;
     wait->expired = deadline_ns == 0;
+    wait->rests = false;
     if (HTI_SELDOM(in->attachment != NULL)) {
         atomic_store_explicit(&in->wait, wait, memory_order_release);
         return hti_attachment_wait(in->attachment, wait, deadline_ns);

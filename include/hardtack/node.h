@@ -520,11 +520,11 @@ HT_API int ht_node_fd(ht_node *node);
  * Does the pending work of a single-threaded node, and runs its actors'
  * callbacks in the calling thread.  It handles the messages that were waiting
  * when it was called, for up to about 10 ms.  Work that arises meanwhile runs
- * beside them, and then for about half a millisecond.  An actor that only casts
- * to itself or yields gets about half a millisecond in all.  If work is left,
- * ht_node_fd() stays readable.  If no work is pending, it waits for at most
- * timeout_ms.  Returns HT_EINVAL if the node is not single-threaded, or inside
- * an actor's callback.
+ * beside them, and then for about half a millisecond.  An actor that only
+ * repeats a cast to itself, or yields, rests after half a millisecond until it
+ * gets another message or the poll ends.  If work is left, ht_node_fd() stays
+ * readable.  If no work is pending, it waits for at most timeout_ms.  Returns
+ * HT_EINVAL if the node is not single-threaded, or inside an actor's callback.
  *
  * The thread that has last called it drives the node, and another thread takes
  * the node over by calling it in turn.  ht_connect_wait() and ht_node_drain()

@@ -2,7 +2,9 @@
 /* The rounds of ht_node_poll() finish what was waiting, and little else.  Each
  * callback moves the test's clock. */
 #include "actor/run/poll.h"
+#include "actor/run/work.h"
 #include "actor/sched/slice.h"
+#include "actor/state/slot.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -53,16 +55,21 @@ static ht_ref start(ht_actor_spec spec, unsigned messages)
     return ref;
 }
 
-static void poll_once(void)
+static void finish_poll(void)
 {
     unsigned rounds = 0;
 
-    hti_poll_begin(node);
     do {
         (void)hti_sched_round(node, 0, 4096);
         CHECK(++rounds < 1000);
     } while (hti_poll_has_backlog(node));
     (void)hti_poll_end(node);
+}
+
+static void poll_once(void)
+{
+    hti_poll_begin(node);
+    finish_poll();
 }
 
 /* Polls once, beside two actors that always have work.  They get the time of
@@ -151,6 +158,40 @@ TEST(test_a_next_stage_that_casts_to_itself_keeps_up)
     poll_once();
     poll_once();
     assert_int_equal(jobs, JOBS);
+}
+
+/* The stage may need its own casts to work off what it was sent. */
+TEST(test_an_actor_that_was_woken_does_not_rest_again)
+{
+    static const ht_behavior busy_stage = {.handle = work_and_repeat};
+    ht_ref stage = start((ht_actor_spec){.behavior = &busy_stage}, 1);
+
+    start((ht_actor_spec){.behavior = &worker}, 10 * JOBS);
+    hti_poll_begin(node);
+    while (hti_actor_find(node, stage.pid)->run_state != HTI_RUN_IDLE) {
+        (void)hti_sched_round(node, 0, 4096);
+        CHECK(hti_poll_has_backlog(node));
+    }
+    CHECK_OK(ht_cast(node, stage, "Job", NULL, 0));
+    repeats = 0;
+    finish_poll();
+    CHECK(repeats >= JOBS);
+}
+
+TEST(test_a_drain_sees_the_work_of_a_resting_actor)
+{
+    for (int waits = 0; waits < 2; waits++) {
+        ht_ref ref =
+            start((ht_actor_spec){.behavior = &repeater, .waits = waits}, 1);
+        const ht_actor *a = hti_actor_find(node, ref.pid);
+
+        hti_poll_begin(node);
+        (void)hti_sched_round(node, 0, 4096);
+        assert_int_equal(a->run_state, HTI_RUN_IDLE);
+        assert_int_equal(hti_slot_work(a), HTI_WORK_MESSAGES);
+        CHECK(hti_poll_end(node));
+        CHECK_OK(ht_kill(node, ref));
+    }
 }
 
 TEST(test_actors_that_have_rested_go_on_in_the_next_poll)
