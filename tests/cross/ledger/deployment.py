@@ -170,6 +170,7 @@ class Deployment:
         self.e = self.host("e", "node5.example", [cable.address for cable in self.cables] + [self.d.address()])
         self.hosts = [self.d, self.e]
         start_all(self.hosts)
+        until("the store knows the types", self.knows_types)
         self.keep_c_a_follower()
 
     def need_python(self):
@@ -221,6 +222,11 @@ class Deployment:
 
     def subprocess_pids(self, host):
         return [shop(host)["pid"]] if self.placement.process == "subprocess" else []
+
+    def knows_types(self):
+        """A host is ready before the store has recorded its types, and a call to an unknown type fails at once."""
+        result = self.c.run("entities", "ls", "--json", code=None)
+        return result.ok and len(result.json()["types"]) == (2 if self.postgres else 1)
 
     def wait_for_owners(self, *hosts):
         await_even_shards(hosts, types=2 if self.postgres else 1)
