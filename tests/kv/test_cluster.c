@@ -606,6 +606,14 @@ TEST(test_without_a_majority)
     cluster_expect(client, "k", "3");
 }
 
+static uint64_t applied_by(size_t member)
+{
+    static ht_raft_status status;
+
+    ht_raft_status_get(ht_kv_raft(c.members[member].kv), &status);
+    return status.applied_index;
+}
+
 /* Its node asks the others, and not its own member, whose state is old.  This
  * test leaves two members, so it comes last. */
 TEST(test_removed)
@@ -617,6 +625,9 @@ TEST(test_removed)
     ht_ref refs[2];
 
     CHECK_OK(ht_kv_put(client, NULL, "removed", "old", 3, NULL, &revision));
+    /* The member has just restarted.  Until it has applied its log, its node
+     * would watch at another member, where the watch does not end. */
+    WAIT_FOR(applied_by(out) >= applied_by(cluster_leader(&c)));
     WAIT_FOR(stale_is(node, "removed", "old"));
     refs[0] = watch(&before, node, revision + 1);
     WAIT_FOR(is_watching(&before));
