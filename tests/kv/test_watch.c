@@ -306,6 +306,13 @@ static void commit_nothing(ht_actor *self, void *arg)
     ht_kv_commit_async(self, NULL, &txn, on_done, arg, on_drop);
 }
 
+/* The actor kills itself, because an answer could overtake another's kill. */
+static void commit_and_end(ht_actor *self, void *arg)
+{
+    CHECK_OK(commit_all(self, arg));
+    CHECK_OK(ht_kill(client, ht_self(self)));
+}
+
 TEST(test_transaction_of_an_actor)
 {
     static const ht_behavior committing = {.init = commit_all};
@@ -320,12 +327,11 @@ TEST(test_transaction_of_an_actor)
     CHECK_OK(ht_run_in(client, ref, commit_nothing, NULL, &committer));
     WAIT_FOR(committer.dropped == 3);
     CHECK(committer.errors[2] == HT_EINVAL);
-    CHECK_OK(ht_stop_wait(client, ref, NULL, 0));
 
     /* One that ends before the answer still gives arg back. */
-    CHECK_OK(ht_spawn(client, &spec, &ref));
-    CHECK_OK(ht_kill(client, ref));
+    CHECK_OK(ht_run_in(client, ref, commit_and_end, NULL, &committer));
     WAIT_FOR(committer.dropped == 5);
+    assert_int_equal(committer.done, 3);
 }
 
 /* Somebody writes all the time.  One watcher is on a node without a member, the
