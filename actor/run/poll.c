@@ -126,7 +126,7 @@ static bool any_is_behind(const struct hti_poll *p,
     return false;
 }
 
-/* Returns whether the slice has made the actor's only work: its callback
+/* Returns whether the actor has only work of its own making: its callback
  * yields, or its one message has arrived while it ran. */
 static bool keeps_itself_busy(const ht_actor *a, const struct hti_wait *wait)
 {
