@@ -201,7 +201,7 @@ static void put_integer(struct coder *c, Field *field)
         hti_term_read_sized(c->r, forms[type].width, forms[type].is_signed);
 
     put_key(c, field->id, forms[type].wire,
-            forms[type].zigzag ? v << 1 ^ (0 - (v >> 63)) : v);
+            forms[type].zigzag ? hti_pb_zigzag((int64_t)v) : v);
 }
 
 /* A list has code points, so that Erlang's "strings" become UTF-8. */
