@@ -33,11 +33,11 @@ TEST(test_what_rust_refuses_is_refused)
     CHECK(!valid("\xc2\x41"));
 }
 
-/* The eight-byte path must see a bad byte wherever it stands. */
+/* The paths for words of ASCII must see a bad byte wherever it stands. */
 TEST(test_a_bad_byte_is_found_at_every_offset)
 {
-    for (size_t at = 0; at < 40; at++) {
-        char text[40];
+    for (size_t at = 0; at < 100; at++) {
+        char text[100];
 
         memset(text, 'x', sizeof text);
         CHECK(hti_utf8_valid(text, sizeof text));
