@@ -1,33 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member.h - says where a field of a protobuf-c message is in its struct.  All
- * functions are inline, so that add-ons can include this file, and any thread
- * may call them. */
+/* member.h - says where a field of a protobuf-c message is in its struct, and
+ * how its type is stored and sent.  All functions are inline, so that add-ons
+ * can include this file, and any thread may call them. */
 #ifndef HTI_PROTO_MEMBER_H
 #define HTI_PROTO_MEMBER_H
 
 #include <protobuf-c/protobuf-c.h>
 #include <stdbool.h>
 
-/* Returns the address of the field's value.  For a repeated field, that value
- * is a pointer to the elements. */
-static inline void *hti_field_member(const void *message,
-                                     const ProtobufCFieldDescriptor *field)
-{
-    return (char *)(uintptr_t)message + field->offset;
-}
+#include "proto/pb.h"
 
-/* Returns the address of the count of a repeated field, of the case of a oneof,
- * or of the flag has_NAME of an optional field. */
-static inline void *hti_field_quantifier(const void *message,
-                                         const ProtobufCFieldDescriptor *field)
+/* Returns the size of one value in its struct. */
+static inline size_t hti_type_size(ProtobufCType type)
 {
-    return (char *)(uintptr_t)message + field->quantifier_offset;
-}
-
-/* Returns the size of the field's value, or of one of its elements. */
-static inline size_t hti_field_size(const ProtobufCFieldDescriptor *field)
-{
-    switch (field->type) {
+    switch (type) {
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32:
@@ -53,6 +39,47 @@ static inline size_t hti_field_size(const ProtobufCFieldDescriptor *field)
     return sizeof(void *);
 }
 
+/* Returns the wire type of one value. */
+static inline uint32_t hti_type_wire(ProtobufCType type)
+{
+    if (type == PROTOBUF_C_TYPE_SFIXED32 || type == PROTOBUF_C_TYPE_FIXED32 ||
+        type == PROTOBUF_C_TYPE_FLOAT) {
+        return HTI_PB_FIXED32;
+    }
+    if (type == PROTOBUF_C_TYPE_SFIXED64 || type == PROTOBUF_C_TYPE_FIXED64 ||
+        type == PROTOBUF_C_TYPE_DOUBLE) {
+        return HTI_PB_FIXED64;
+    }
+    return type >= PROTOBUF_C_TYPE_STRING ? HTI_PB_LEN : HTI_PB_VARINT;
+}
+
+/* Returns the address of the field's value.  For a repeated field, that value
+ * is a pointer to the elements. */
+static inline void *hti_field_member(const void *message,
+                                     const ProtobufCFieldDescriptor *field)
+{
+    return (char *)(uintptr_t)message + field->offset;
+}
+
+/* Returns the address of the count of a repeated field, of the case of a oneof,
+ * or of the flag has_NAME of an optional field. */
+static inline void *hti_field_quantifier(const void *message,
+                                         const ProtobufCFieldDescriptor *field)
+{
+    return (char *)(uintptr_t)message + field->quantifier_offset;
+}
+
+/* Returns the size of the field's value, or of one of its elements. */
+static inline size_t hti_field_size(const ProtobufCFieldDescriptor *field)
+{
+    return hti_type_size(field->type);
+}
+
+static inline bool hti_field_is_in_oneof(const ProtobufCFieldDescriptor *field)
+{
+    return (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
+}
+
 /* Returns the number of elements of a repeated field. */
 static inline size_t hti_field_count(const void *message,
                                      const ProtobufCFieldDescriptor *field)
@@ -67,6 +94,24 @@ static inline void *hti_field_element(const void *message,
 {
     return *(char **)hti_field_member(message, field) +
            index * hti_field_size(field);
+}
+
+/* Returns whether a value of the field points to memory that has to be freed.
+ * A default belongs to the generated code.  type is the field's type, which the
+ * codec passes as a constant. */
+static inline bool hti_value_owns_memory(ProtobufCType type,
+                                         const ProtobufCFieldDescriptor *field,
+                                         const void *value)
+{
+    const ProtobufCBinaryData *bytes = value, *standard = field->default_value;
+    const void *const *pointer = value;
+
+    if (type == PROTOBUF_C_TYPE_BYTES) {
+        return bytes->data != NULL &&
+               (standard == NULL || bytes->data != standard->data);
+    }
+    return hti_type_wire(type) == HTI_PB_LEN &&
+           *pointer != field->default_value && *pointer != NULL;
 }
 
 #endif /* HTI_PROTO_MEMBER_H */

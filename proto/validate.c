@@ -6,6 +6,7 @@
 #include "proto/validate.h"
 
 #include "base/text/utf8.h"
+#include "proto/member.h"
 #include "proto/pb.h"
 
 static bool has_nul(const ProtobufCFieldDescriptor *field, ht_bytes value)
@@ -112,19 +113,6 @@ static void prepend(struct diagnosis *d, const ProtobufCFieldDescriptor *field)
     }
 }
 
-static uint32_t wire_of(ProtobufCType type)
-{
-    if (type == PROTOBUF_C_TYPE_SFIXED32 || type == PROTOBUF_C_TYPE_FIXED32 ||
-        type == PROTOBUF_C_TYPE_FLOAT) {
-        return HTI_PB_FIXED32;
-    }
-    if (type == PROTOBUF_C_TYPE_SFIXED64 || type == PROTOBUF_C_TYPE_FIXED64 ||
-        type == PROTOBUF_C_TYPE_DOUBLE) {
-        return HTI_PB_FIXED64;
-    }
-    return type >= PROTOBUF_C_TYPE_STRING ? HTI_PB_LEN : HTI_PB_VARINT;
-}
-
 static bool is_packed_list(const ProtobufCFieldDescriptor *field,
                            ht_bytes bytes)
 {
@@ -132,7 +120,7 @@ static bool is_packed_list(const ProtobufCFieldDescriptor *field,
     bool good = field->label == PROTOBUF_C_LABEL_REPEATED;
 
     while (good && in.p != in.end) {
-        good = hti_pb_skip(&in, HTI_PB_KEY(1, wire_of(field->type)), 0);
+        good = hti_pb_skip(&in, HTI_PB_KEY(1, hti_type_wire(field->type)), 0);
     }
     return good;
 }
@@ -147,7 +135,7 @@ static enum hti_pb_fault diagnose_field(struct diagnosis *d,
 {
     enum hti_pb_fault fault = HTI_PB_SOUND;
 
-    if (wire != wire_of(field->type)) {
+    if (wire != hti_type_wire(field->type)) {
         fault = wire == HTI_PB_LEN && is_packed_list(field, value)
                     ? HTI_PB_SOUND
                     : HTI_PB_MALFORMED;

@@ -54,7 +54,7 @@ static inline bool hti_field_is_in_entry(const ProtobufCFieldDescriptor *field,
     return strcmp(field->name, name) == 0 && field->id == number &&
            field->label != PROTOBUF_C_LABEL_REPEATED &&
            field->label != PROTOBUF_C_LABEL_REQUIRED &&
-           (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0;
+           !hti_field_is_in_oneof(field);
 }
 
 /* Returns whether the field was declared as map<K, V>.  Code that was generated
