@@ -16,7 +16,8 @@ struct member {
     ht_node *node; /* NULL: it is down */
     ht_kv *kv;     /* NULL: the node has no member */
     char name[16];
-    int port; /* the same when it starts again */
+    int port;        /* the same when it starts again */
+    int port_holder; /* the socket of raw_reserve() */
 };
 
 struct cluster {

@@ -321,10 +321,10 @@ TEST(test_wrong_address)
     char buf[64];
     int port, fd;
 
-    fd = raw_listen(&port);
-    close(fd);
+    fd = raw_reserve(&port);
     snprintf(buf, sizeof(buf), "127.0.0.1:%d", port);
     CHECK_ERR(ht_connect_wait(a, buf, NULL), HT_ENOCONN);
+    close(fd);
     CHECK_ERR(ht_connect_wait(a, node_address(a, buf), NULL), HT_ESELF);
     CHECK_ERR(ht_connect_wait(a, node_address(b, buf), &opts), HT_ENAME);
     CHECK_ERR(ht_connect_wait(a, "nonsense", NULL), HT_EINVAL);
@@ -347,9 +347,8 @@ TEST(test_seed_that_comes_later)
     char buf[64];
     int port, fd;
 
-    fd = raw_listen(&port);
+    fd = raw_reserve(&port);
     snprintf(buf, sizeof(buf), "127.0.0.1:%d", port);
-    close(fd);
     memset(&seed, 0, sizeof(seed));
     seed.address = buf;
     ca.peers = &seed;
@@ -367,6 +366,7 @@ TEST(test_seed_that_comes_later)
     WAIT_FOR(ready_peers(a) == 1);
     ht_node_free(a);
     ht_node_free(b);
+    close(fd);
     log_fini(&log);
 }
 
