@@ -10,8 +10,6 @@ from .link import Link
 from .runner import Runner, obey_signal
 from .schema import Ref
 
-SHUTDOWN_MS_DEFAULT = 5000
-
 
 class Origin:
     """Where an actor comes from.  This base is for one whose object the program has made itself."""
@@ -76,13 +74,9 @@ class LateRunner(Runner):
         super().end(drained=drained, carried=carried)
         self._origin.ended()
 
-    async def _run_on_stop(self) -> None:
-        """Code that takes longer than its shutdown time goes on, but the supervisor no longer waits for it."""
+    async def _run_on_stop(self, ms: int = 0) -> None:
         async with self._origin.turn():
-            ms = self.shutdown_ms or self._origin.shutdown_ms or SHUTDOWN_MS_DEFAULT
-            with contextlib.ExitStack() as limit:
-                limit.callback(self.link.loop.call_later(ms / 1000, self._resume_end).cancel)
-                await super()._run_on_stop()
+            await super()._run_on_stop(self._origin.shutdown_ms)
 
     def _prepare_stop(self) -> bool:
         return not isinstance(self.served, type)

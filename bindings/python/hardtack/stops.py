@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps a closing node working until the on_stop() hooks of its actors have returned."""
+
+import asyncio
+import contextlib
+import json
+from collections.abc import Iterable
+
+from . import _native, logs
+
+NAMED_MAX = 20  # hooks that the log names as cut
+
+
+class StopHooks:
+    """The hooks of one node.  Only its loop may use this."""
+
+    def __init__(self, bridge: "_native.Bridge") -> None:
+        self._bridge = bridge
+        self._labels: dict[asyncio.Task[None], str] = {}  # of the hooks that have not returned
+        self._awaited: set[int] = set()  # the pids of the actors whose hooks have time left
+        self._is_closing = False
+
+    def begin(self, pid: int, label: str, hook: asyncio.Task[None]) -> None:
+        self._awaited.add(pid)
+        self._labels[hook] = label
+        hook.add_done_callback(self._labels.pop)
+
+    def release(self, pid: int) -> None:
+        """The node does not wait any longer for the hook of this actor."""
+        self._awaited.discard(pid)
+        self._resume_close()
+
+    def close(self, pids: Iterable[int]) -> None:
+        """Ends these actors, whose hooks then run side by side."""
+        with contextlib.suppress(_native.Failure):
+            for pid in pids:
+                _native.shut_down(self._bridge, pid)
+                self._awaited.add(pid)
+        self._is_closing = True
+        self._resume_close()
+
+    def _resume_close(self) -> None:
+        if self._is_closing and not self._awaited:
+            _native.resume_close(self._bridge)
+
+    def log_cut(self) -> None:
+        """Names the hooks that are still running, except the one that calls this."""
+        labels = [label for hook, label in self._labels.items() if hook is not asyncio.current_task()]
+        lines = [f'name={json.dumps(label)} text="its on_stop() has not returned"' for label in labels[:NAMED_MAX]]
+        if len(labels) > NAMED_MAX:
+            lines.append(f"left_out={len(labels) - NAMED_MAX}")
+        for line in lines:
+            logs.log.warning("HT-NODE-CUT %s", line, extra={"event": "HT-NODE-CUT"})
