@@ -13,6 +13,7 @@
 struct hti_job_owner {
     ht_node *node;
     uint64_t pid;
+    bool is_errand; /* The job counts as its errand; see call/errand.h. */
 };
 
 /* The timing of the round that a thread runs: see sched/slice.h. */
@@ -61,7 +62,7 @@ struct hti_thread {
     unsigned sends;     /* how many messages it was sent in a row */
     uint64_t began_ns;  /* when the slice began, if it is timed */
     ht_trace trace;     /* the current trace: see trace/trace.h */
-    const struct hti_job_owner *job_for; /* NULL unless a job runs here */
+    struct hti_job_owner *job_for; /* NULL unless a job runs here */
     uint32_t sender;     /* of ht_send_as() outside a callback, or 0 */
     uint8_t restriction; /* of ht_send_restricted() */
     ht_bytes user;       /* the metadata of ht_send_for_user(), which it owns */
