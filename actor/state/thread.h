@@ -65,6 +65,7 @@ struct hti_thread {
     struct hti_job_owner *job_for; /* NULL unless a job runs here */
     uint32_t sender;     /* of ht_send_as() outside a callback, or 0 */
     uint8_t restriction; /* of ht_send_restricted() */
+    uint8_t added;       /* its bits from hti_restriction_add() */
     ht_bytes user;       /* the metadata of ht_send_for_user(), which it owns */
 };
 extern _Thread_local struct hti_thread hti_thread;
