@@ -28,6 +28,9 @@ void hti_attachment_listen(const struct hti_attachment *attachment);
  * while it is inside. */
 bool hti_attachment_is_detached(const struct hti_attachment *attachment);
 
+/* Returns whether the program has given a handle for the messages. */
+bool hti_attachment_has_handler(const struct hti_attachment *attachment);
+
 /* Runs the actor's turn on a scheduler. */
 void hti_attachment_turn(struct hti_attachment *attachment);
 
