@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Hardtack inside other programs: hosts that exit, fork and unload, and the examples for libuv and Mosquitto."""
 import contextlib
+import json
 import os
 import shlex
 import shutil
@@ -9,7 +10,7 @@ import socket
 import subprocess
 from pathlib import Path
 
-from harness import LIMIT_S, ROOT, Failed, Skipped, contains, equal, named_scenario, scenario, until
+from harness import LIMIT_S, ROOT, Failed, Skipped, contains, equal, named_scenario, scenario, until, web
 from harness.subprocesses import is_sanitized
 from runner.build import is_built_with
 
@@ -163,17 +164,25 @@ def ask(port, name):
         return client.makefile().readline().strip()
 
 
-@scenario
-def a_libuv_server_is_ready_in_a_subprocess(scene):
+def libuv_server(scene):
     needs(scene, "libuv")
-    node = as_a_subprocess(scene, build(scene, EXAMPLES / "libuv/server.c", "-luv"), f"args = a {scene.cookie}")
+    run(scene, "protoc", f"-I{EXAMPLES}/libuv", f"-I{ROOT}/include", "--c_out=.", "server.proto")
+    return build(scene, EXAMPLES / "libuv/server.c", "server.pb-c.c", "-I.", "-Wall", "-Werror", "-luv", "-lprotobuf-c")
+
+
+@scenario
+def a_libuv_server_is_called_in_a_subprocess(scene):
+    """The command line and the gateway learn the thread's service from the parent."""
+    node = as_a_subprocess(scene, libuv_server(scene), f"args = a {scene.cookie}\n[gateway]\nport = any\npublic = a")
     contains(node.run("actors").out, "thread ")
+    equal(json.loads(node.run("call", "a", "Count", "{}").out), {"count": 0})
+    equal(web.call(node.gateway, "a/Count", {})[2], {"count": 0})
+    contains(web.request(node.gateway, "GET", "/openapi.json")[2]["paths"], "/call/a/Count")
 
 
 @scenario
 def libuv_servers_call_each_other(scene):
-    needs(scene, "libuv")
-    program = build(scene, EXAMPLES / "libuv/server.c", "-Wall", "-Werror", "-luv")
+    program = libuv_server(scene)
 
     def start(*words):
         server = scene.spawn(program, *words, log="servers.log", stdout=subprocess.PIPE)
@@ -183,6 +192,8 @@ def libuv_servers_call_each_other(scene):
     b, b_clients, _ = start("b", scene.cookie, f"127.0.0.1:{a_nodes}")
     equal([ask(a_clients, "a"), ask(b_clients, "a"), ask(b_clients, "nobody")], ["1", "1", "no such actor"])
     until("a knows b", lambda: ask(a_clients, "b") == "2")
+    answer = scene.run("call", "--node", f"127.0.0.1:{a_nodes}", "--cookie-file", scene.cookie, "b", "Count")
+    equal(json.loads(answer.out), {"count": 2})
     a.kill()
     until("b has seen a's end", lambda: ask(b_clients, "a") == "no such actor")
     b.terminate()

@@ -2,10 +2,10 @@
 /* server.c - a libuv server whose loop has a mailbox.  A client sends the name
  * of any server of the cluster, and learns how many clients that one has had.
  *
- *   cc -o server server.c $(pkg-config --cflags --libs hardtack libuv)
  *   ./server NAME COOKIE_FILE [PEER]
  *
- * All of the program's code runs on the loop's thread, so it needs no lock. */
+ * ../README.md shows how to build it.  All of the program's code runs on the
+ * loop's thread, so it needs no lock. */
 #include <hardtack.h>
 
 #include <signal.h>
@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <uv.h>
+
+#include "server.pb-c.h"
 
 struct client {
     uv_tcp_t tcp;
@@ -44,16 +46,52 @@ static void fail(struct client *client, ht_err err)
     finish(client, ht_strerror(err), strlen(ht_strerror(err)));
 }
 
-/* This runs inside ht_receive_any(). */
-static void on_reply(ht_actor *actor, const ht_reply *reply, void *client)
+/* This runs inside ht_receive_any(), or at once if the call cannot begin. */
+static void on_count(const Hosts__Clients *answer, void *client)
 {
-    (void)actor;
-    if (reply->err == HT_OK) {
-        finish(client, reply->data, reply->len);
+    char text[32];
+
+    if (answer != NULL) {
+        int len = snprintf(text, sizeof(text), "%u", (unsigned)answer->count);
+
+        finish(client, text, (size_t)len);
     } else {
-        fail(client, reply->err);
+        fail(client, ht_stub_error(NULL));
     }
 }
+
+/* The call outlives its stub. */
+static void ask(struct client *client)
+{
+    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
+    ht_stub *stub;
+    ht_err err = ht_stub_new_dest(node, &(ht_dest){.name = client->name},
+                                  &hosts__server__descriptor, &stub);
+
+    if (err != HT_OK) {
+        fail(client, err);
+        return;
+    }
+    hosts__server__count(ht_stub_async(stub, NULL), &request, on_count, client);
+    ht_stub_free(stub);
+}
+
+/* This runs inside ht_receive_any() too. */
+static void server_count(Hosts__Server_Service *service,
+                         const Hardtack__Empty *request,
+                         Hosts__Clients_Closure reply,
+                         void *call)
+{
+    Hosts__Clients answer = HOSTS__CLIENTS__INIT;
+
+    (void)service, (void)request;
+    answer.count = clients;
+    reply(&answer, call);
+}
+
+static const Hosts__Server_Service service = HOSTS__SERVER__INIT(server_);
+static const ht_behavior server = {.handle = ht_serve,
+                                   .service = &service.base};
 
 static void on_room(uv_handle_t *handle, size_t wanted, uv_buf_t *buf)
 {
@@ -67,7 +105,6 @@ static void on_room(uv_handle_t *handle, size_t wanted, uv_buf_t *buf)
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buf)
 {
     struct client *client = (struct client *)stream;
-    ht_err err;
 
     (void)buf;
     client->len += count > 0 ? (size_t)count : 0;
@@ -76,11 +113,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buf)
     }
     uv_read_stop(stream);
     client->name[strcspn(client->name, "\r\n")] = '\0';
-    err = ht_ask_async(self, &(ht_dest){.name = client->name}, "Count", NULL, 0,
-                       on_reply, client, NULL);
-    if (err != HT_OK) {
-        fail(client, err);
-    }
+    ask(client);
 }
 
 static void on_connection(uv_stream_t *listener, int status)
@@ -101,15 +134,10 @@ static void on_mail(uv_poll_t *mailbox, int status, int events)
 {
     ht_err err = HT_OK;
     ht_received got;
-    char text[32];
 
     (void)status, (void)events;
-    for (int i = 0; i < 100 && !(err = ht_receive_any(self, 0, &got)); i++) {
-        if (got.msg != NULL) {
-            int len = snprintf(text, sizeof(text), "%u", clients);
-
-            ht_reply_ok(self, got.call, text, (size_t)len);
-        }
+    for (int i = 0; i < 100 && err == HT_OK; i++) {
+        err = ht_receive_any(self, 0, &got);
     }
     if (err == HT_ECANCELLED) {
         uv_stop(mailbox->loop);
@@ -163,7 +191,9 @@ int main(int argc, char **argv)
     config.cookie_file = argv[2];
     err = ht_node_start(&config, &node);
     if (!err)
-        err = ht_attach(node, &(ht_actor_spec){.name = argv[1]}, &self);
+        err = ht_attach(node,
+                        &(ht_actor_spec){.name = argv[1], .behavior = &server},
+                        &self);
     if (!err && argc > 3)
         err = ht_connect_wait(node, argv[3], NULL);
     if (err)
