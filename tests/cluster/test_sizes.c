@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_sizes.c - small limits for messages and for frames. */
+/* test_sizes.c - the limits for messages and for frames. */
 #include "cluster/state/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/probe.h"
@@ -60,6 +60,28 @@ TEST(test_the_limit_is_for_the_programs_messages_with_any_size_of_frames)
 
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
         check_limits(1 + i, frames[i]);
+    }
+}
+
+TEST(test_an_unset_limit_is_the_larger_of_its_default_and_a_frame)
+{
+    static const struct {
+        uint32_t frame_mib, message_mib, limit_mib;
+    } rows[] = {{0, 0, 64}, {32, 0, 64}, {128, 0, 128}, {128, 64, 64}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct pipe_world *w = pipe_new(1);
+        struct pipe_node *sender = pipe_start(w, "sender", NULL);
+
+        (void)pipe_start(
+            w, "receiver",
+            &(struct pipe_opts){.frame_max = rows[i].frame_mib << 20,
+                                .message_max = rows[i].message_mib << 20});
+        CHECK_OK(pipe_connect(sender, "receiver:1", NULL, true, NULL, NULL));
+        pipe_run(w, 1000);
+        assert_int_equal(TAILQ_FIRST(&sender->cluster->links)->message_max,
+                         rows[i].limit_mib << 20);
+        pipe_free(w);
     }
 }
 
