@@ -37,6 +37,7 @@ TEST(test_every_string_must_be_utf8)
         {&auth_desc, "address of a name's hello", "0a06c23e033a01"},
         {&auth_desc, "second address", "0a09c23e063a01613a01"},
         {&auth_desc, "status text", "1206c23e031201"},
+        {&auth_desc, "refusal of a name", "3206da3e031201"},
         {&auth_desc, "challenge name", "22030a01"},
         {&auth_desc, "challenge connection_string", "22032201"},
         {&auth_desc, "address of a challenge's hello", "2206c23e033a01"},

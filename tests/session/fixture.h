@@ -28,6 +28,7 @@ struct side {
     /* answers to give */
     enum hti_admission admission;
     ht_err verdict_why, check_peer, check_challenge, on_resume, on_open;
+    const char *name_refusal;
     struct hti_resume resume; /* what it says */
     bool sync_on_open;
     /* what was seen */
@@ -94,6 +95,15 @@ side_check_challenge(void *arg, uint32_t challenge, bool issued)
     side->challenges_seen += !issued;
     side->challenges_issued += issued;
     return issued ? HT_OK : side->check_challenge;
+}
+
+static inline const char *side_name_refusal(void *arg,
+                                            const struct hti_hello *peer)
+{
+    const struct side *side = arg;
+
+    CHECK(peer->hardtack && !side->config.initiator);
+    return side->name_refusal;
 }
 
 static inline ht_err side_on_resume(void *arg,
@@ -194,6 +204,7 @@ static const struct hti_session_ops side_ops UNUSED = {
     .on_name = side_on_name,
     .check_peer = side_check_peer,
     .check_challenge = side_check_challenge,
+    .name_refusal = side_name_refusal,
     .on_resume = side_on_resume,
     .on_open = side_on_open,
     .on_ready = side_on_ready,
