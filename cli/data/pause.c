@@ -64,5 +64,10 @@ int data_resume(void *given)
         &in->cli.client, in->cli.arguments[0],
         in->force ? DATA_PAUSING(RESUME_ANYWAY) : DATA_PAUSING(RESUME), &is);
 
-    return code == EXIT_OK ? wait_for(&in->cli, false) : code;
+    code = code == EXIT_OK ? wait_for(&in->cli, false) : code;
+    if (code == EXIT_OK) {
+        data_warn_of_move(&in->cli.client, in->cli.arguments[0],
+                          "the records of its forgotten entities stay");
+    }
+    return code;
 }

@@ -123,6 +123,8 @@ int data_purge(void *given)
     if (batch == NULL) {
         return EXIT_FAILED;
     }
+    data_warn_of_move(&in->cli.client, in->cli.arguments[0],
+                      "the purged entities may return if it moves back");
     batch->request.what =
         in->empty ? DATA_WRITING(PURGE_EMPTY) : DATA_WRITING(PURGE);
     code = purge_all(batch);
