@@ -216,6 +216,20 @@ async function large(scene) {
   assert.strictEqual(lines, 1000);
 }
 
+async function refusals(scene) {
+  const { b } = await cluster(scene, "local");
+  const page = await scene.page(b.url("/dashboard"), { viewport: DESKTOP });
+  await live(page);
+  const [numbers, cells] = await page.evaluate(() => {
+    const nodes = [{ name: "b@test", state: "up", links: [{ peer: "a@test", condition: "ready", full_refused: "672", outbox_refused: "3" }] }];
+    showNumbers(nodes);
+    showLinks(nodes);
+    return [document.querySelector("#numbers").innerText, [...document.querySelectorAll("#links td")].map((td) => `${td.textContent} ${td.className}`)];
+  });
+  assert.match(numbers, /\b0\s+dropped\s+675\s+refused/);
+  assert.ok(cells.includes("675 n"), cells.join());
+}
+
 async function cannotShow(scene) {
   const { b } = await cluster(scene, "local");
   const page = await scene.page(b.url("/dashboard"));
@@ -249,6 +263,7 @@ module.exports = {
   "dashboard: an operator acts, a viewer looks": operates,
   "dashboard: the replicated store": store,
   "dashboard: plots of many nodes": large,
+  "dashboard: what links refuse is a figure, and no alarm": refusals,
   "dashboard: an error is told, and it goes on": cannotShow,
   "dashboard: closed unless it is opened": closed,
 };

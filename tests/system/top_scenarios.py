@@ -90,3 +90,17 @@ def top_has_the_labels_of_a_subprocess(scene):
     finally:
         os.kill(pid, signal.SIGCONT)
     equal([row["subprocess"] for row in look["by_handled"] if row["name"] == "planter"], ["trouble_plugin"])
+
+
+@scenario
+def top_counts_what_links_refuse(scene):
+    """The mailbox of the stalled actor fills up, so the node of the sender refuses further casts."""
+    a = scene.node("a")
+    b = scene.node("b", "--connect", a.address(), "--load", scene.plugin("trouble"))
+    a.sees(b)
+    b.run("call", "planter", "Backlog", "[]")
+    (stalled,) = b.run("actors", "--json", "--match", "*alice*").json()
+    until("a cast is refused", lambda: not a.run("cast", stalled["ref"], "Stall", "--raw", "-", stdin=b"x" * 900000, code=None).ok)
+    (link,) = a.run("nodes", "--json").json()
+    equal(link["full_refused"] > 0, True, link)
+    contains(a.run("top", "--once", "--interval", "200ms").out, f" dropped, {link['full_refused'] + link['outbox_refused']} refused\n")

@@ -148,6 +148,8 @@ function remember(reply, fresh) {
 }
 
 const linksOf = (node) => node.links;
+// A sender that waits for room is refused too, so this figure is never marked as a warning.
+const refusedBy = (link) => number(link.full_refused) + number(link.outbox_refused);
 // The value of a node's metric, by name and, if given, labels.  Metrics that are 0 may be missing.
 const metric = (node, name, labels) => (node.metrics || []).find((m) => m.name === name &&
   (labels === undefined || m.labels === labels)) || { value: 0, rate: 0 };
@@ -226,6 +228,7 @@ function showNumbers(nodes) {
     ["between nodes", bytes(total(links, (l) => l.sent_bytes_rate || 0)) + "/s", "nodes", "minor"],
     ["queued", short(total(nodes, (n) => count(n, "mailbox_messages"))), "actors"],
     ["dropped", short(total(nodes, (n) => count(n, "messages_dropped_total"))), "nodes"],
+    ["refused", short(total(links, refusedBy)), "nodes", "minor"],
     ["clients", short(total(nodes, (n) => count(n, "gateway_websockets"))), "clients", "minor"],
     ["restarts", short(restarts), "tree"],
     ["crashes", short(crashed), "subprocesses", crashed ? "bad" : ""],
@@ -463,7 +466,7 @@ function showLinks(nodes) {
     [ready(l) && number(l.rtt_us) ? micros(l.rtt_us) : "–", "n"], [bytes(l.sent_bytes_rate), "n"], [bytes(l.received_bytes_rate), "n"],
     [short(Math.round((l.sent_frames_rate || 0) + (l.received_frames_rate || 0))), "n"],
     [bytes(l.outbox_bytes), "n"], [short(l.calls_in_flight), "n"],
-    [short(number(l.outbox_refused) + number(l.dropped)), number(l.outbox_refused) ? "n warn" : "n"],
+    [short(refusedBy(l)), "n"], [short(l.dropped), "n"],
     () => act("disconnect", `Let ${n.name} disconnect from ${l.peer}, and dial it no more?`, "Disconnect",
       { node: n.name, peer: l.peer }),
   ]);
