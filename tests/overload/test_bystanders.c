@@ -4,7 +4,7 @@
  *
  * released.inc has their answers with the last release.  After a release, run
  * this program with RECORD=tests/overload/released.inc to write it anew, and
- * remove the exceptions in margin_of(). */
+ * remove any exceptions in margin_of(). */
 #include <sys/param.h>
 
 #include "tests/lib/check.h"
@@ -24,15 +24,8 @@ static const struct bystander {
 #include "tests/overload/released.inc"
 };
 
-/* Three callers in a loop may lose a tenth.  Release 0.6.0 gave them the time
- * of calls that it refused, and they still get more than without refusals. */
 static int margin_of(const struct bystander *b)
 {
-    if ((b->mix == 360 && b->class_index == 1) ||
-        (b->mix == 380 && b->class_index == 4) ||
-        (b->mix == 460 && b->class_index == 3)) {
-        return b->sent / 10;
-    }
     return MAX(b->sent * MARGIN_PERCENT / 100, MARGIN_CALLS);
 }
 
