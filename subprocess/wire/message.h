@@ -36,7 +36,8 @@ void hti_channel_tell(ht_node *node,
                       unsigned channel,
                       const ht_process_event *event);
 /* Returns the packed description of a service, which the caller must free(), or
- * NULL if the service cannot be described. */
+ * NULL if the service has no names or memory is short.  If the service has too
+ * many types, the description has only that error. */
 void *hti_service_pack(const struct ProtobufCService *service, size_t *ret_len);
 
 #endif /* HTI_SUBPROCESS_WIRE_MESSAGE_H */
