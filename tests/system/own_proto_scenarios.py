@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A team's own .proto files: services with very many types."""
-from harness import contains, equal, named_scenario, scenario, until, web
+"""A team's own .proto files: services with very many types, and the manual's ways out for names that do not compile."""
+import re
+import subprocess
+
+from harness import LIMIT_S, ROOT, Failed, contains, equal, named_scenario, scenario, until, web
 
 # ---- the limit on types
 
@@ -46,3 +49,40 @@ def too_many_types_are_named_without_a_link_to_the_host(scene):
     client = scene.node("client", "--connect", member.address())
     until("the error arrives", lambda: "more than 4096 types" in client.run("call", "huge/x", "Do0", "{}", code=1).err)
     equal(list(client.peers()), [member.full])
+
+
+# ---- names
+
+def run(scene, *command):
+    done = subprocess.run(list(map(str, command)), cwd=scene.dir, capture_output=True, text=True, timeout=10 * LIMIT_S, check=False)
+    if done.returncode != 0:
+        raise Failed(done.stderr)
+
+
+def generate(scene, text):
+    scene.write("notes.proto", 'syntax = "proto3";\n' + text)
+    run(scene, "protoc", f"--plugin={ROOT}/cmake/protoc-gen-hardtack", "--hardtack_out=.", "notes.proto")
+
+
+def in_manual(page, pattern):
+    return re.search(pattern, (ROOT / "docs" / page).read_text(), re.DOTALL)[1]
+
+
+@scenario
+def methods_are_keywords_of_cpp(scene):
+    generate(scene, "service Notes { rpc Delete(Id) returns (Id); rpc Export(Id) returns (Id); } message Id { int32 id = 1; }")
+    scene.write("main.cc", in_manual("cpp.md", r"```cpp\n(#include <hardtack.hpp>\n#define delete.*?)```") + """
+struct Shelf { void drop(const Id &in, ht::reply<Id> reply) { reply(in); } };
+int main() {
+    Notes_Service service = {NOTES__BASE_INIT};
+    service.delete_ = service.export_ = ht::method<&Shelf::drop>;
+    return &notes__delete == &notes__export;
+}""")
+    run(scene, "c++", "-std=c++17", "-fsyntax-only", f"-I{ROOT}/include", f"-I{scene.build}", "main.cc")
+
+
+@scenario
+def fields_are_called_base_and_linux(scene):
+    option = in_manual("services.md", r"`(option \(pb_c_msg\).*?)`")
+    generate(scene, f'import "protobuf-c/protobuf-c.proto"; message Image {{ {option} string base = 1; bool linux = 2; bool unix = 3; }}')
+    run(scene, "cc", "-fsyntax-only", *in_manual("services.md", r"`(-Ulinux.*?)`").split(), "notes.pb-c.c")
