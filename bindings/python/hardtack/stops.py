@@ -16,14 +16,19 @@ class StopHooks:
 
     def __init__(self, bridge: "_native.Bridge") -> None:
         self._bridge = bridge
-        self._labels: dict[asyncio.Task[None], str] = {}  # of the hooks that have not returned
+        self._labels: dict[int, str] = {}  # by pid, for the hooks that have not returned
         self._awaited: set[int] = set()  # the pids of the actors whose hooks have time left
-        self._is_closing = False
+        self.is_closing = False
 
     def begin(self, pid: int, label: str, hook: asyncio.Task[None]) -> None:
         self._awaited.add(pid)
-        self._labels[hook] = label
-        hook.add_done_callback(self._labels.pop)
+        self._labels[pid] = label
+        hook.add_done_callback(lambda _: self.forget(pid))
+
+    def forget(self, pid: int) -> None:
+        """The hook of this actor has returned, or it waits for the node's end."""
+        self._labels.pop(pid, None)
+        self.release(pid)
 
     def release(self, pid: int) -> None:
         """The node does not wait any longer for the hook of this actor."""
@@ -36,16 +41,16 @@ class StopHooks:
             for pid in pids:
                 _native.shut_down(self._bridge, pid)
                 self._awaited.add(pid)
-        self._is_closing = True
+        self.is_closing = True
         self._resume_close()
 
     def _resume_close(self) -> None:
-        if self._is_closing and not self._awaited:
+        if self.is_closing and not self._awaited:
             _native.resume_close(self._bridge)
 
     def log_cut(self) -> None:
-        """Names the hooks that are still running, except the one that calls this."""
-        labels = [label for hook, label in self._labels.items() if hook is not asyncio.current_task()]
+        """Names the hooks that are still running when the node has ended."""
+        labels = list(self._labels.values())
         lines = [f'name={json.dumps(label)} text="its on_stop() has not returned"' for label in labels[:NAMED_MAX]]
         if len(labels) > NAMED_MAX:
             lines.append(f"left_out={len(labels) - NAMED_MAX}")
