@@ -441,7 +441,8 @@ def history_is_bounded(scene):
         for k in range(i, i + 10):
             speaker.say("b%d" % k)
         speaker.ws.drop()
-    alice.hear_until("the last", lambda: alice.texts()[-1] == "b509")
+        # A client that does not read answers no pings, and is closed as idle.
+        alice.hears("b%d" % (i + 9))
     late = chat.user("bob", "a", last=alice.ids()["first"])
     equal(late.gap, True)
     equal(late.texts(), ["b%d" % i for i in range(10, 510)])
@@ -468,9 +469,11 @@ def as_shown(scene):
         raise Failed(shown)
 
     def user(name, port, last="0"):
-        body = call(port, "chat-login/Login",
-                    {"user": name, "password": "hardtack"})[2]
-        return User(port, name, body["token"], last)
+        # On a busy machine, hashing the password can outlast the call.
+        token = until("a login", lambda: call(
+            port, "chat-login/Login",
+            {"user": name, "password": "hardtack"})[2].get("token"), pause=1)
+        return User(port, name, token, last)
 
     alice, bob = user("alice", ports[0]), user("bob", ports[1])
     alice.say("hello")
