@@ -12,11 +12,18 @@
 #include "base/data/free_lists.h"
 #include "typed/codec/read.h"
 
+/* protobuf-c lists the fields of each message before it decodes them.  It needs
+ * memory for that if there are more than STACK_FIELDS, and then less than
+ * LISTED_FIELD_BYTES for each. */
+#define STACK_FIELDS       16
+#define LISTED_FIELD_BYTES 66
+
 typedef ProtobufCFieldDescriptor Field;
 
 struct decoder {
     struct hti_free_lists *lists;
     ptrdiff_t budget; /* the bytes that are left; negative once it has ended */
+    size_t keys;      /* how many the innermost open message has had */
     unsigned depth;   /* how many messages are open */
 };
 
@@ -193,6 +200,7 @@ HTI_CODEC_INLINE const uint8_t *read_elements(ProtobufCType type,
     if (element == NULL) {
         return NULL;
     }
+    decoder->keys += left - 1;
     for (*list.elements = element;; element += size) {
         /* The element counts before it is read, so that its parts are freed. */
         memset(element, 0, size);
@@ -398,6 +406,7 @@ read_fields(struct decoder *decoder,
             !find_field(&cursor, type, key >> 3, &field)) {
             return NULL;
         }
+        decoder->keys++;
         from = field != NULL
                    ? read_field(decoder, field, key, from, end, message)
                    : read_unknown(decoder, key, from, end, message);
@@ -415,6 +424,7 @@ static const uint8_t *read_message(struct decoder *decoder,
                                    const uint8_t *end,
                                    ProtobufCMessage **ret_message)
 {
+    const size_t outer_keys = decoder->keys;
     ProtobufCMessage *message;
 
     /* protobuf-c allocates a bitmap for a type with very many fields.  A byte
@@ -427,7 +437,12 @@ static const uint8_t *read_message(struct decoder *decoder,
     }
     type->message_init(message);
     *ret_message = message;
+    decoder->keys = 0;
     from = read_fields(decoder, type, from, end, message);
+    if (decoder->keys > STACK_FIELDS) {
+        decoder->budget -= (ptrdiff_t)decoder->keys * LISTED_FIELD_BYTES;
+    }
+    decoder->keys = outer_keys;
     decoder->depth--;
     return from;
 }
@@ -436,7 +451,8 @@ ProtobufCMessage *hti_codec_decode(const ProtobufCMessageDescriptor *type,
                                    ht_bytes bytes,
                                    size_t budget)
 {
-    struct decoder decoder = {hti_free_lists(), (ptrdiff_t)budget, 0};
+    struct decoder decoder = {.lists = hti_free_lists(),
+                              .budget = (ptrdiff_t)budget};
     /* Empty bytes may be NULL, which as a place would mean giving up. */
     const uint8_t *from = bytes.len > 0 ? bytes.data : (const uint8_t *)"";
     ProtobufCMessage *message = NULL;
@@ -444,7 +460,8 @@ ProtobufCMessage *hti_codec_decode(const ProtobufCMessageDescriptor *type,
     /* protobuf-c refuses a length over INT_MAX. */
     if (bytes.len > INT_MAX ||
         read_message(&decoder, type, from, from + bytes.len, &message) ==
-            NULL) {
+            NULL ||
+        decoder.budget < 0) {
         hti_codec_release(message);
         return NULL;
     }

@@ -28,7 +28,9 @@
 #define HTI_BLOCK_OVERHEAD_BYTES 16
 
 /* Returns the message, or NULL if it gives up.  Each part of the message is a
- * block of malloc(), and together they take at most `budget` bytes. */
+ * block of malloc(), and together they take at most `budget` bytes.  It also
+ * counts the tables that protobuf-c would make, so it accepts nothing that
+ * protobuf-c would refuse with the same budget. */
 ProtobufCMessage *hti_codec_decode(const ProtobufCMessageDescriptor *type,
                                    ht_bytes bytes,
                                    size_t budget);
