@@ -233,6 +233,33 @@ TEST(test_a_stream_ends_with_its_thread)
     WAIT_FOR(!ht_is_alive(here, reader));
 }
 
+static void keep_and_detach(const Test__Amount *amount, void *got)
+{
+    keep(amount, got);
+    if (me != NULL) {
+        ht_detach(me);
+        me = NULL;
+    }
+}
+
+TEST(test_the_closure_of_a_stream_may_detach_its_thread)
+{
+    ht_stub *stub = far_shop();
+    struct got items = {0};
+    ht_received received;
+
+    CHECK_OK(ht_attach(here, NULL, &me));
+    (void)ht_stub_async(stub, NULL);
+    test__shop__list(ht_stub_stream(stub, NULL), AMOUNT(4), keep_and_detach,
+                     &items);
+    while (me != NULL) {
+        ht_err err = ht_receive_any(me, PATIENCE_MS, &received);
+
+        CHECK_ERR(err, me != NULL ? HT_OK : HT_ECANCELLED);
+    }
+    CHECK(items.answers == 1 && items.ends == 0);
+}
+
 static void drop(void *got)
 {
     ((struct got *)got)->sum = -1;
