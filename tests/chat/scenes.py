@@ -442,7 +442,7 @@ def history_is_bounded(scene):
             speaker.say("b%d" % k)
         speaker.ws.drop()
         # A client that does not read answers no pings, and is closed as idle.
-        alice.hears("b%d" % (i + 9))
+        alice.hear_until("the last", lambda last="b%d" % (i + 9): alice.texts()[-1] == last)
     late = chat.user("bob", "a", last=alice.ids()["first"])
     equal(late.gap, True)
     equal(late.texts(), ["b%d" % i for i in range(10, 510)])
