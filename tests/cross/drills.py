@@ -299,7 +299,9 @@ def full_disk(scene, placement):
 
     def is_refused():
         fillers[:] = [fill_up(member.root + "/var/lib/hardtack") for member in drill.members]
-        return "disk_full" in put_large_value(drill).err
+        # If an earlier try is in doubt, the command says "unknown" and then this cause.  Waiting for a plain
+        # disk_full would take the members' room again and again, until they could not even elect a leader.
+        return "has no room" in put_large_value(drill).err
     until("a write fails with disk_full", is_refused)
     drill.raises("StoreDiskFull")
     drill.c.run("kv", "get", drill.keys.written[0][0])
