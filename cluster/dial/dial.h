@@ -132,8 +132,10 @@ void hti_dial_fail_and_unlock(struct hti_cluster *c,
                               struct hti_dial *dial,
                               ht_err err,
                               const char *text);
-/* These two implement want_links and last_dial_error of hti_remote_ops. */
+/* These three implement want_links, find_node and last_dial_error of
+ * hti_remote_ops. */
 void hti_dials_want(void *cluster);
+uint64_t hti_dials_find_node(void *cluster, const char *name);
 ht_err
 hti_dials_last_error(void *cluster, const char *name, char *buf, size_t len);
 /* Adds one attempt soon, if the target is in a pause.  The caller holds the

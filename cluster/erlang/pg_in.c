@@ -8,7 +8,6 @@
  * the affected scope (pg's namespace of groups) again. */
 #include "base/text/utf8.h"
 #include "cluster/erlang/pg.h"
-#include "cluster/route/route.h"
 
 #define BATCH_MAX 256
 /* In a second.  A few bytes of the peer can mean work for a million members. */
