@@ -37,35 +37,6 @@ struct hti_erl_used {
     char name[];  /* in Hardtack */
 };
 
-/* A member here that a peer was told of. */
-struct hti_erl_member {
-    UT_hash_handle hh; /* by pid and group */
-    uint64_t pid;
-    char group[];
-};
-
-/* A scope's process on the peer. */
-struct hti_erl_scope {
-    UT_hash_handle hh; /* by used->pid */
-    const struct hti_erl_used *used;
-    /* These three are guarded like hti_erl_link.scopes. */
-    uint64_t peer; /* its pid; 0: it has ended */
-    bool is_told;  /* it has our members, and gets their changes */
-    bool has_version;
-    struct hti_erl_member *ours; /* under the mirror's lock */
-    /* Only in the loop. */
-    bool has_joined;    /* the directory may have members of it */
-    uint64_t second_ms; /* since when syncs are counted */
-    unsigned syncs;
-    bool is_partial; /* members were left out since its last sync */
-    /* Both sides tell each other all members again, at that time. */
-    struct {
-        uint64_t peer; /* 0: they need not */
-        uint64_t due_ms;
-        bool has_version;
-    } again;
-};
-
 /* Returns the peer's state for the scope with this pid, or NULL if no local
  * actor uses the scope.  Only the link's loop may call the functions of this
  * header. */

@@ -5,9 +5,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "cluster/erlang/erlang.h"
 #include "cluster/route/lists.h"
 #include "cluster/route/route.h"
+#include "cluster/state/erlang_link.h"
 
 struct hti_link *hti_link_unref(struct hti_link *link)
 {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table.h - a hash table in which this node remembers what it needs to
+/* erlang_table.h - a hash table in which this node remembers what it needs to
  * translate between Erlang's protocol and Hardtack's, such as monitors and open
  * calls.  Values are copied in and out, so no caller holds a pointer to an
  * entry.
  *
  * Any thread may use a table.  Each table has a lock, and no other lock is
  * taken while that lock is held. */
-#ifndef HTI_CLUSTER_ERLANG_TABLE_H
-#define HTI_CLUSTER_ERLANG_TABLE_H
+#ifndef HTI_CLUSTER_STATE_ERLANG_TABLE_H
+#define HTI_CLUSTER_STATE_ERLANG_TABLE_H
 
 #include <pthread.h>
 
@@ -57,4 +57,4 @@ bool hti_erl_take(struct hti_erl_table *table,
                   struct hti_erl_key key,
                   void *ret_value);
 
-#endif /* HTI_CLUSTER_ERLANG_TABLE_H */
+#endif /* HTI_CLUSTER_STATE_ERLANG_TABLE_H */
