@@ -4,7 +4,7 @@
  * in which format: that of gen_server (Erlang's server processes), of erpc (its
  * remote function calls) or of the command-line program erl_call. */
 #include "cluster/erlang/erlang.h"
-#include "cluster/route/route.h"
+#include "cluster/flow/flow.h"
 
 /* What a caller may want to get back with its answer.  No mailbox counts it. */
 #define ECHO_BYTES_MAX 4096

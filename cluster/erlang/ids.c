@@ -16,7 +16,7 @@
  * stay within the bits that OTP 25 uses and the bits that the peer was seen to
  * use. */
 #include "cluster/erlang/erlang.h"
-#include "cluster/route/route.h"
+#include "cluster/health/health.h"
 
 #define BITS(n) ((UINT64_C(1) << (n)) - 1)
 #define VERSION 131

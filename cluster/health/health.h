@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.h - gathers the facts by which a node decides whether a peer that it
- * cannot reach has failed, and whether another node has replaced this one. */
+ * cannot reach has failed, and whether another node has replaced this one.  It
+ * also reports when a link is ready. */
 #ifndef HTI_CLUSTER_HEALTH_HEALTH_H
 #define HTI_CLUSTER_HEALTH_HEALTH_H
 
@@ -32,6 +33,15 @@ hti_ports_check(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms);
 struct hti_link *hti_port_check_link(struct hti_cluster *c, uint64_t dial_id);
 /* Records the result of the check with this dial_id, if there is one. */
 void hti_port_checked(struct hti_cluster *c, uint64_t dial_id, bool is_open);
+
+/* ---- ready.c: the caller holds link->lock ------------------------------- */
+
+/* Reports the link as ready, once, if both nodes have sent all their names and
+ * groups. */
+void hti_link_check_ready(struct hti_link *link);
+/* Notes that this node's names and groups will arrive before any later message,
+ * so that the link becomes ready once those of the peer have come. */
+void hti_link_synced(struct hti_link *link);
 
 /* ---- witness.c ---------------------------------------------------------- */
 

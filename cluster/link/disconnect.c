@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "cluster/dial/dial.h"
+#include "cluster/flow/flow.h"
 #include "cluster/link/link.h"
 #include "cluster/route/route.h"
 

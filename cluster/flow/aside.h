@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* flow.h - lets a node that drains ask about the casts that wait for full
+/* aside.h - lets a node that drains ask about the casts that wait for full
  * mailboxes of its peers (flow.c).
  *
  * Thread: any. */
-#ifndef HTI_CLUSTER_ROUTE_FLOW_H
-#define HTI_CLUSTER_ROUTE_FLOW_H
+#ifndef HTI_CLUSTER_FLOW_ASIDE_H
+#define HTI_CLUSTER_FLOW_ASIDE_H
 
 #include <stdbool.h>
 
@@ -14,4 +14,4 @@ struct hti_cluster;
  * They would be lost if the node ended.  cluster may be NULL. */
 bool hti_flow_has_aside(struct hti_cluster *cluster);
 
-#endif /* HTI_CLUSTER_ROUTE_FLOW_H */
+#endif /* HTI_CLUSTER_FLOW_ASIDE_H */
