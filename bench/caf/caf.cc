@@ -82,8 +82,9 @@ int main(int argc, char **argv)
     scoped_actor self{system};
     auto port = (uint16_t)atoi(argv[1]);
 
-    if (argc == 3 &&
-        system.middleman().publish(system.spawn(server), port, "127.0.0.1")) {
+    /* bench/run holds the port, so the server needs SO_REUSEADDR. */
+    if (argc == 3 && system.middleman().publish(system.spawn(server), port,
+                                                "127.0.0.1", true)) {
         fputs("ready\n", stderr);
         pause();
     }
