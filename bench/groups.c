@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* groups.c - measures a hub that meets peers with many users, and then casts to
- * all of them.  Each user is in one large group, and in a room of ten.
+/* groups.c - measures a hub whose peers have many users in rooms of ten.
  *
- *   groups PEERS USERS_OF_EACH_NODE
+ * - `groups PEERS USERS_OF_EACH_NODE` lets the hub meet the peers, and then
+ *   cast to one large group that has all users.
+ * - `groups death USERS` kills the hub's only peer.  Each of its users has a
+ *   name, and is in no other group than its room.
  *
  * The pause is the longest call from a client to an actor of the hub that looks
- * up a room, until the hub knows all users. */
+ * up a room, until the hub knows all users or has forgotten them. */
 #include <hardtack/wait.h>
 #include <pthread.h>
 #include <signal.h>
@@ -40,19 +42,29 @@ static ht_err look(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
+static const ht_behavior user = {.handle = hear};
+
+static ht_node *start_empty(size_t number)
+{
+    static const ht_behavior clerk = {.handle = look};
+    char name[32];
+    ht_node *node;
+
+    snprintf(name, sizeof(name), "n%zu", number);
+    node = start(name, HT_PORT_ANY, 2);
+    must(ht_spawn(node, &(ht_actor_spec){.name = name, .behavior = &clerk},
+                  NULL),
+         "spawn");
+    return node;
+}
+
 static ht_node *start_filled(size_t number)
 {
-    static const ht_behavior user = {.handle = hear}, clerk = {.handle = look};
+    ht_node *node = start_empty(number);
     size_t rooms = (peers + 1) * users / 10 + 1;
     char text[32];
-    ht_node *node;
     ht_ref ref;
 
-    snprintf(text, sizeof(text), "n%zu", number);
-    node = start(text, HT_PORT_ANY, 2);
-    must(ht_spawn(node, &(ht_actor_spec){.name = text, .behavior = &clerk},
-                  &ref),
-         "spawn");
     for (size_t i = 0; i < users; i++) {
         snprintf(text, sizeof(text), "room-%zu", (number * users + i) % rooms);
         must(ht_spawn(node, &(ht_actor_spec){.behavior = &user}, &ref),
@@ -63,23 +75,48 @@ static ht_node *start_filled(size_t number)
     return node;
 }
 
-/* Returns the port of a peer whose process ends with this one. */
-static int fork_peer(size_t number)
+static ht_node *start_named(size_t number)
 {
-    int up[2], port;
+    ht_node *node = start_empty(number);
+    char text[32];
+    ht_actor_spec spec = {.name = text, .behavior = &user};
+    ht_ref ref;
+
+    for (size_t i = 0; i < users; i++) {
+        snprintf(text, sizeof(text), "user-%zu", i);
+        must(ht_spawn(node, &spec, &ref), "spawn");
+        snprintf(text, sizeof(text), "room-%zu", i / 10);
+        must(ht_group_join(node, NULL, text, ref), "join");
+    }
+    return node;
+}
+
+struct peer {
+    pid_t pid;
+    int port;
+};
+
+/* The peer's process ends with this one. */
+static struct peer fork_peer(ht_node *(*start_node)(size_t), size_t number)
+{
+    struct peer peer;
+    int up[2];
 
     must(pipe(up) == 0 ? HT_OK : HT_EIO, "pipe");
-    if (fork() == 0) {
+    peer.pid = fork();
+    must(peer.pid >= 0 ? HT_OK : HT_EIO, "fork");
+    if (peer.pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
-        port = ht_node_port(start_filled(number));
-        (void)!write(up[1], &port, sizeof(port));
+        peer.port = ht_node_port(start_node(number));
+        (void)!write(up[1], &peer.port, sizeof(peer.port));
         pause();
         _exit(0);
     }
     close(up[1]);
-    must(read(up[0], &port, sizeof(port)) > 0 ? HT_OK : HT_EIO, "peer");
+    must(read(up[0], &peer.port, sizeof(peer.port)) > 0 ? HT_OK : HT_EIO,
+         "peer");
     close(up[0]);
-    return port;
+    return peer;
 }
 
 /* Returns how many casts the users of that node have got. */
@@ -98,17 +135,22 @@ static size_t ask(ht_node *from, size_t number)
     return count;
 }
 
-static _Atomic bool is_joined;
+static _Atomic bool is_over;
 static uint64_t longest_ns;
+
+static void time_call(ht_node *client)
+{
+    uint64_t began = now_ns(), took;
+
+    (void)ask(client, 0);
+    took = now_ns() - began;
+    longest_ns = took > longest_ns ? took : longest_ns;
+}
 
 static void *probe(void *client)
 {
-    while (!is_joined) {
-        uint64_t began = now_ns(), took;
-
-        (void)ask(client, 0);
-        took = now_ns() - began;
-        longest_ns = took > longest_ns ? took : longest_ns;
+    while (!is_over) {
+        time_call(client);
         usleep(1000);
     }
     return NULL;
@@ -141,7 +183,7 @@ static void join(ht_node *hub, ht_node *client, const int *ports)
     for (size_t i = 1; i <= peers; i++) {
         (void)ask(hub, i);
     }
-    is_joined = true;
+    is_over = true;
     pthread_join(prober, NULL);
     printf("join_ms=%.1f pause_ms=%.1f\n", (double)(now_ns() - began) / 1e6,
            (double)longest_ns / 1e6);
@@ -174,19 +216,13 @@ static void broadcast(ht_node *hub)
            (double)(after - before) / 1e3 / CASTS);
 }
 
-int main(int argc, char **argv)
+static void measure_meeting(void)
 {
     int ports[PEERS_MAX] = {0};
     ht_node *hub, *client;
 
-    peers = argc == 3 ? strtoul(argv[1], NULL, 10) : 0;
-    users = argc == 3 ? strtoul(argv[2], NULL, 10) : 0;
-    if (peers == 0 || peers > PEERS_MAX || users == 0) {
-        fprintf(stderr, "usage: groups PEERS USERS_OF_EACH_NODE\n");
-        return 2;
-    }
     for (size_t i = 0; i < peers; i++) {
-        ports[i] = fork_peer(i + 1);
+        ports[i] = fork_peer(start_filled, i + 1).port;
     }
     hub = start_filled(0);
     client = start("client", 0, 1);
@@ -195,5 +231,59 @@ int main(int argc, char **argv)
     broadcast(hub);
     ht_node_free(client);
     ht_node_free(hub);
+}
+
+/* Waits until the hub has members in all rooms of start_named(), or in none. */
+static void await_rooms(ht_node *hub, bool are_in_use)
+{
+    uint64_t began = now_ns();
+    char room[32];
+
+    for (size_t i = 0; i < users; i += 10) {
+        snprintf(room, sizeof(room), "room-%zu", i / 10);
+        while ((ht_group_members(hub, NULL, room, NULL, 0) > 0) != are_in_use) {
+            wait_a_little(began, room);
+        }
+    }
+}
+
+static void measure_death(void)
+{
+    struct peer peer = fork_peer(start_named, 1);
+    ht_node *hub = start_empty(0), *client = start("client", 0, 1);
+    pthread_t prober;
+    uint64_t began;
+
+    connect_to(client, ht_node_port(hub));
+    connect_to(hub, peer.port);
+    await_rooms(hub, true);
+    (void)ask(hub, 1); /* The reply travels behind the peer's directory. */
+    (void)ask(client, 0);
+    pthread_create(&prober, NULL, probe, client);
+    began = now_ns();
+    kill(peer.pid, SIGKILL);
+    await_rooms(hub, false);
+    is_over = true;
+    pthread_join(prober, NULL);
+    time_call(client); /* The hub may still be freeing what it has removed. */
+    printf("gone_ms=%.1f pause_ms=%.1f\n", (double)(now_ns() - began) / 1e6,
+           (double)longest_ns / 1e6);
+    waitpid(peer.pid, NULL, 0);
+    ht_node_free(client);
+    ht_node_free(hub);
+}
+
+int main(int argc, char **argv)
+{
+    peers = argc == 3 ? strtoul(argv[1], NULL, 10) : 0;
+    users = argc == 3 ? strtoul(argv[2], NULL, 10) : 0;
+    if (users > 0 && strcmp(argv[1], "death") == 0) {
+        measure_death();
+    } else if (users > 0 && peers > 0 && peers <= PEERS_MAX) {
+        measure_meeting();
+    } else {
+        fprintf(stderr, "usage: groups PEERS|death USERS_OF_EACH_NODE\n");
+        return 2;
+    }
     return 0;
 }

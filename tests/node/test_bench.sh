@@ -16,6 +16,7 @@ timeout 60 "$bench/traffic" typed 2 3 0.02 cookie
 timeout 60 "$bench/distance" group 100 remote
 timeout 60 "$bench/mesh" group 20 0.02
 timeout 60 "$bench/groups" 2 100
+timeout 60 "$bench/groups" death 100
 timeout 60 "$bench/local" pingpong 0.05
 timeout 60 "$bench/local" used 10
 timeout 60 "$bench/local" fanin 0.05 2

@@ -34,5 +34,5 @@ add_scenarios(
     between_nodes=([*RUN, "64 B, 1 caller, defaults|4 callers|^1000 calls|^cast 64 B$|group cast|connect"], 8, BOTH),
     on_one_node=([*RUN, "ping-pong|fan-in, 4|local call|of 100 timers|local start"], 6, "plain erlang"),
     busy_actors=(["run-crowd", "--only", "beside"], 4, "hardtack erlang"),
-    groups=(["run-groups", "--peers", "1", "--users", "50"], 4, "hardtack erlang"),
+    groups=(["run-groups", "--peers", "1", "--users", "50", "--dying-users", "50"], 6, "hardtack erlang"),
     overload=(["run-overload", "--timeout-ms", "50", "--only", " 1 ms, offered 3"], 1, "hardtack erlang erlang-shedding"))
