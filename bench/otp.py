@@ -39,19 +39,6 @@ FOR_PAUSES = ("default", "sleep")
 FOR_ONE_NODE = ("default", "queues", "spin", "sleep")
 
 
-def fetch_newest() -> None:
-    """Installs or updates the Erlang of conda-forge, if that is possible."""
-    if not shutil.which("micromamba"):
-        print("# micromamba is not installed, so the newest Erlang/OTP is not fetched", flush=True)
-        return
-    action = "update" if (NEWEST / "bin/erl").exists() else "create"
-    command = ["micromamba", action, "--quiet", "--yes", "--prefix", str(NEWEST), "--override-channels", "--channel", "conda-forge"]
-    try:
-        subprocess.run([*command, "erlang"], check=True, timeout=600)
-    except subprocess.SubprocessError as error:
-        print(f"# the newest Erlang/OTP could not be fetched: {error}", flush=True)
-
-
 def choose() -> bool:
     """Puts the fetched Erlang before the installed one in PATH, and prints the version.  Returns whether there is any.
 

@@ -129,6 +129,25 @@ def best_settings(key: str, results: Mapping[str, Sequence[Figures]]) -> dict[st
             for system, names in systems.items()}
 
 
+def two_digits(value: float) -> str:
+    return f"{value:#.2g}".rstrip(".") if value < 99.5 else f"{float(f'{value:.2g}'):.0f}"
+
+
+def show_leads(title: str, key: str, results: Mapping[str, Sequence[Figures]], ours: str, fields: Mapping[str, Collection[str]]) -> None:
+    """Prints the lead of `ours` over the system with the best median in each field.
+
+    A lead is the median of the ratios within a round.  It is above 1 if `ours` is better, whatever the unit.
+    """
+    values = {system: [one[key] for one in results[name]] for system, name in best_settings(key, results).items()}
+    is_rate = bool(MORE_IS_BETTER.search(key))
+    for field, systems in fields.items():
+        if medians := {system: median(values[system]) for system in systems if system in values and all(values[system] + values[ours])}:
+            best = (max if is_rate else min)(medians, key=medians.__getitem__)
+            leads = [x / y if is_rate else y / x for x, y in zip(values[ours], values[best])]
+            print(f"lead in {title}: {two_digits(median(leads))} ({two_digits(min(leads))} to {two_digits(max(leads))}) "
+                  f"over the best {field}, {best}; {short(median(values[ours]))} against {short(medians[best])} {key}", flush=True)
+
+
 def show_each(title: str, keys: Sequence[str], results: Mapping[str, Sequence[Figures]],
               pairs: Sequence[tuple[str, str]] | None = None) -> None:
     """Prints a row for each key, with the systems that have that figure in every round.  The first key chooses their settings."""

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Erlang's rows of the benchmarks run, and their receivers get all messages.  How fast they are does not matter here."""
+"""Erlang's rows of the benchmarks run, and their receivers get all messages.  How fast they are does not matter here.
+
+The leads that the README publishes are computed correctly.
+"""
 import re
 import sys
 from functools import partial
 
 from harness import ROOT, contains, equal
 from harness.process import find_program, run
-from harness.scenarios import Scenario, add_scenario
+from harness.scenarios import Scenario, add_scenario, scenario
 
 RUN = ["run", "--erlang-only", "--seconds", "0.02", "--only"]
 BOTH = "plain cookie erlang erlang-tls"
@@ -21,6 +24,21 @@ def prints_rows(command, rows, contestants, scene):
     contains(done.out, "# Erlang/OTP ")
     whole = [line for line in done.out.splitlines() if all(re.search(rf" {who} \d", line) for who in contestants.split())]
     equal(len(whole), rows, f"the number of whole rows in\n{done.out}")
+
+
+@scenario
+def a_lead_is_over_the_best_rival(_):
+    """The rival is the one with the best median in its best setting.  Less is better for a time, and more for a rate."""
+    code = """if True:
+        from rounds import show_leads
+        rounds = {"ours": [10, 20, 30], "a:one": [40, 40, 40], "a:two": [5, 10, 900], "b": [20, 30, 33], "stranger": [1, 1, 1]}
+        for key in "p50_us", "msgs_s":
+            results = {name: [{key: value} for value in values] for name, values in rounds.items()}
+            show_leads("row", key, results, "ours", {"library": ["b", "a", "absent"], "actor system": ["absent"]})
+        """
+    done = run(sys.executable, "-B", "-c", f"import sys; sys.path.insert(0, {str(ROOT / 'bench')!r})\n{code}")
+    equal(done.out.splitlines(), ["lead in row: 0.50 (0.50 to 30) over the best library, a; 20 against 10 p50_us",
+                                  "lead in row: 0.50 (0.25 to 0.75) over the best library, a; 20 against 40 msgs_s"], done.err)
 
 
 def add_scenarios(stage, **cases):
