@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 
 #include "actor/memory.h"
+#include "base/data/mem_large.h"
 #include "base/os/clock.h"
 #include "node/os/machine.h"
 #include "node/server/server.h"
@@ -65,7 +66,7 @@ static void read_process(ht_metric_rows *rows, void *arg)
 
 struct memory_row {
     struct hti_memory runtime;
-    uint64_t links;
+    uint64_t links, spare;
 };
 
 static const ht_metric memory_table[] = {
@@ -85,11 +86,14 @@ static const ht_metric memory_table[] = {
      "kind=\"directory\""},
     {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
      HT_GAUGE, offsetof(struct memory_row, links), "kind=\"links\""},
+    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
+     HT_GAUGE, offsetof(struct memory_row, spare), "kind=\"spare\""},
 };
 
 static void read_memory(ht_metric_rows *rows, void *arg)
 {
-    struct memory_row row = {.links = hti_cluster_bytes(arg)};
+    struct memory_row row = {.links = hti_cluster_bytes(arg),
+                             .spare = hti_large_spare_bytes()};
 
     hti_memory_count(arg, &row.runtime);
     ht_metrics_row(rows, &row, NULL);

@@ -2,6 +2,7 @@
 #include <pthread.h>
 
 #include "base/data/mem.h"
+#include "base/data/mem_large.h"
 #include "base/data/mpsc.h"
 #include "base/data/table.h"
 #include "tests/lib/check.h"
@@ -28,6 +29,52 @@ TEST(test_blocks_of_every_size_are_aligned_and_whole)
         hti_free(blocks[i]);
     }
     hti_free(NULL);
+}
+
+#define LARGE ((size_t)4 << 20)
+
+static void put_new_blocks(unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        hti_large_put(malloc(LARGE), LARGE);
+    }
+}
+
+TEST(test_four_large_blocks_are_kept_for_a_second)
+{
+    put_new_blocks(1);
+    assert_int_equal(hti_large_spare_bytes(), 0);
+    hti_large_expire(5000);
+    put_new_blocks(6);
+    assert_int_equal(hti_large_spare_bytes(), 4 * LARGE);
+    hti_large_expire(5900);
+    put_new_blocks(1);
+    hti_large_expire(6100);
+    assert_int_equal(hti_large_spare_bytes(), LARGE);
+    hti_large_stop();
+    put_new_blocks(1);
+    assert_int_equal(hti_large_spare_bytes(), 0);
+}
+
+TEST(test_spare_blocks_are_reused_if_they_fit_and_freed_otherwise)
+{
+    const struct {
+        size_t asked, got, spare;
+    } rows[] = {{LARGE, LARGE, LARGE},
+                {LARGE / 4 * 3, LARGE, LARGE},
+                {LARGE / 2, LARGE / 2, 0},
+                {LARGE + 1, LARGE + 1, 0}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        size_t bytes = rows[i].asked;
+
+        hti_large_expire(5000);
+        put_new_blocks(2);
+        free(hti_large_take(&bytes));
+        assert_int_equal(bytes, rows[i].got);
+        assert_int_equal(hti_large_spare_bytes(), rows[i].spare);
+        hti_large_stop();
+    }
 }
 
 TEST(test_a_freed_block_comes_back_zeroed_when_asked)
