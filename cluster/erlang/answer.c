@@ -247,6 +247,10 @@ static ht_err push_answer(struct hti_link *link,
     uint8_t room[HTI_ERL_ROOM];
     ht_term t = HTI_TERM_ON(room);
 
+    if (reply->err == HT_OK &&
+        hti_lacks_room(link->outbox, reply->len, pair, HTI_ROOM_REPLY)) {
+        return HT_EBUSY;
+    }
     m.ref.node = link->erl->peer.name;
     write_answer(link, &m, &t, caller, reply);
     if (reply->err == HT_OK || t.err != HT_OK) {
