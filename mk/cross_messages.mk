@@ -12,7 +12,7 @@ $(MESSAGES)_plugin.so: $(MESSAGES)_plugin.o $(MESSAGES_ENDS)
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $^
 
 # A weak symbol takes nothing out of an archive, so the program links all objects of the library.
-$(MESSAGES)_memory: $(MESSAGES)_memory.o $(MESSAGES_ENDS) $(BUILD)/tests/relay/scene.o $(TEST_LIB) $(LIB_OBJS) $(GW_A)
+$(MESSAGES)_memory: $(MESSAGES)_memory.o $(MESSAGES_ENDS) $(BUILD)/tests/subprocess/scene.o $(TEST_LIB) $(LIB_OBJS) $(GW_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) -lcmocka $(LIBS)
 
 cross-messages: $(CLI_BIN) $(PLUGINS) python $(MESSAGES)_plugin.so $(MESSAGES)_memory ## releasing: order and delivery, for each pair of signals in each placement

@@ -2,7 +2,7 @@
 /* test_subprocess.c - the rows of age.h for subprocesses, which run in memory
  * beside their parent. */
 #include "tests/age/age.h"
-#include "tests/relay/scene.h"
+#include "tests/subprocess/scene.h"
 
 #define COUNT  600 /* A node has 255 numbers for its processes. */
 #define DAY_MS 86400000

@@ -4,7 +4,7 @@
 #include <hardtack/pool.h>
 
 #include "actor/trace/spans.h"
-#include "tests/relay/places.h"
+#include "tests/subprocess/places.h"
 
 EVERYWHERE(a_call_is_answered_and_names_its_caller)
 {

@@ -2,10 +2,10 @@
 /* places.h - runs a case with its actors a and b in each pair of places: the
  * parent, two subprocesses and another node.  The pairs without a subprocess
  * show that the expected result is that of an ordinary actor. */
-#ifndef TESTS_RELAY_PLACES_H
-#define TESTS_RELAY_PLACES_H
+#ifndef TESTS_SUBPROCESS_PLACES_H
+#define TESTS_SUBPROCESS_PLACES_H
 
-#include "tests/relay/scene.h"
+#include "tests/subprocess/scene.h"
 
 static struct witness a, b, c;
 static enum place place_a, place_b;
@@ -34,4 +34,4 @@ static void everywhere(void (*test)(void))
     }                                                                          \
     static void name(void)
 
-#endif /* TESTS_RELAY_PLACES_H */
+#endif /* TESTS_SUBPROCESS_PLACES_H */

@@ -9,7 +9,7 @@
  * runs. */
 #include "actor/sched/sched.h"
 #include "tests/lib/splitmix.h"
-#include "tests/relay/scene.h"
+#include "tests/subprocess/scene.h"
 
 enum { STEPS = 500, ACTORS = 2 * PLACES, LARGE = 150000 };
 enum way { BY_REF, BY_NAME, BY_GROUP, FORWARD, CALL, CALL_WITH_TRIES, WAYS };

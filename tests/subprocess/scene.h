@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scene.h - a parent with two subprocesses and a second node, all in memory,
  * and actors that write down what happens to them. */
-#ifndef TESTS_RELAY_SCENE_H
-#define TESTS_RELAY_SCENE_H
+#ifndef TESTS_SUBPROCESS_SCENE_H
+#define TESTS_SUBPROCESS_SCENE_H
 
 #include "tests/lib/check.h"
 #include "tests/lib/pipe_process.h"
@@ -70,4 +70,4 @@ call(struct witness *from, ht_ref to, const char *method, uint32_t ms);
         (w)->log[0] = '\0';                                                    \
     } while (0)
 
-#endif /* TESTS_RELAY_SCENE_H */
+#endif /* TESTS_SUBPROCESS_SCENE_H */

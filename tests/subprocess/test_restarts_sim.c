@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_relay_sim.c - a seeded simulation of a subprocess under load.  Senders
+/* test_restarts_sim.c - a seeded simulation of a subprocess under load. Senders
  * in the parent, in another subprocess and on another node send numbered casts
  * and calls, while bytes move in pieces of any size, and the subprocess is
  * upgraded or crashes between any two of them.
@@ -8,7 +8,7 @@
  * and each call is answered exactly once.  In the runs without crashes, no
  * message is lost and no call fails.  HT_SEEDS sets the number of runs. */
 #include "tests/lib/splitmix.h"
-#include "tests/relay/scene.h"
+#include "tests/subprocess/scene.h"
 
 #define STEPS         1500
 #define PROCESSES_MAX 6

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_lineage.c - what crashes, restarts and upgrades of a subprocess do to
+/* test_restarts.c - what crashes, restarts and upgrades of a subprocess do to
  * its actors, their names and their callers, and what add-ons are told. */
 #include "actor/state/slot.h"
 #include "subprocess/parent/state.h"
-#include "tests/relay/scene.h"
+#include "tests/subprocess/scene.h"
 
 static struct witness a, b, old, new;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scene.c - see scene.h. */
-#include "tests/relay/scene.h"
+#include "tests/subprocess/scene.h"
 
 #include "actor/state/slot.h"
 #include "actor/state/thread.h"

@@ -19,7 +19,7 @@
 
 #include "actor/state/birth.h"
 #include "tests/lib/splitmix.h"
-#include "tests/relay/cell.h"
+#include "tests/subprocess/cell.h"
 
 #define STEPS         3000
 #define PROCESSES_MAX 3

@@ -2,7 +2,7 @@
 /* test_forward.c - a router loses no cast at a full destination, and passes the
  * back pressure on to its own senders. */
 #include "actor/sched/sched.h"
-#include "tests/relay/places.h"
+#include "tests/subprocess/places.h"
 
 enum { MAILBOX = 4, TIMEOUT_MS = 200 };
 enum style { HANDLER, WAITING_HANDLER, MAIN_LOOP, STYLES };
