@@ -6,7 +6,7 @@
 #ifndef HTI_SUBPROCESS_PARENT_CARRIER_H
 #define HTI_SUBPROCESS_PARENT_CARRIER_H
 
-#include "subprocess/relay.h"
+#include "subprocess/child_process.h"
 #include "subprocess/wire/carry.h"
 #include "subprocess/wire/wire.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* report.h - what a parent and its subprocess tell each other about the process
- * itself.  The messages of actors travel elsewhere (subprocess/relay.h).
+ * itself.  The messages of actors travel elsewhere
+ * (subprocess/child_process.h).
  *
  * The parent passes four descriptors and a struct hti_birth.  The subprocess
  * writes *reports* to a pipe: its heartbeat, log lines, metrics, and how it has

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* attach.h - connects the parent's side of a subprocess (subprocess/relay.h) to
- * a socket.
+/* attach.h - connects the parent's side of a subprocess
+ * (subprocess/child_process.h) to a socket.
  *
  * Thread: any. */
 #ifndef NODE_SUBPROCESS_TRANSPORT_ATTACH_H
 #define NODE_SUBPROCESS_TRANSPORT_ATTACH_H
 
-#include "subprocess/relay.h"
+#include "subprocess/child_process.h"
 
 /* Creates the relay for a new process of the lineage.  fd is the parent's end
  * of a socketpair(AF_UNIX, SOCK_STREAM), and is closed by the relay, also after

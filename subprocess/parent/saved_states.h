@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cargo.h - the parent's part in carrying actors through an upgrade
+/* saved_states.h - the parent's part in carrying actors through an upgrade
  * (subprocess/wire/carry.h).  The *cargo* of a lineage is the parcels of its
  * latest upgrade.  They are kept until the probation is over, so that a
  * rollback can restore them again.
  *
  * Thread: any.  A comment names the locks that the caller must hold. */
-#ifndef HTI_SUBPROCESS_PARENT_CARGO_H
-#define HTI_SUBPROCESS_PARENT_CARGO_H
+#ifndef HTI_SUBPROCESS_PARENT_SAVED_STATES_H
+#define HTI_SUBPROCESS_PARENT_SAVED_STATES_H
 
 #include <pthread.h>
 
-#include "subprocess/relay.h"
+#include "subprocess/child_process.h"
 #include "subprocess/wire/carry.h"
 
 struct hti_parcel;
@@ -72,4 +72,4 @@ const char *hti_cargo_handle(struct hti_relay *relay,
 const char *hti_cargo_answer(struct hti_relay *relay,
                              const struct hti_record *question);
 
-#endif /* HTI_SUBPROCESS_PARENT_CARGO_H */
+#endif /* HTI_SUBPROCESS_PARENT_SAVED_STATES_H */
