@@ -42,9 +42,10 @@ ht_err hti_deputy_start(ht_node *node,
 /* Tells a deputy that some node has announced its end. */
 void hti_deputy_tell_leaving(ht_node *node, ht_ref deputy);
 
-/* Tells the deputy of self, if it has one, that the actor heir of the same node
- * has taken its place.  It is for a callback of self, in a subprocess. */
-void hti_deputy_tell_carried(ht_actor *self, uint64_t heir);
+/* Tells the deputy of self, if it has one, that the successor, an actor of the
+ * same node, has taken its place.  It is for a callback of self, in a
+ * subprocess. */
+void hti_deputy_tell_carried(ht_actor *self, uint64_t successor);
 
 /* The next two take any child of a supervisor.
  *

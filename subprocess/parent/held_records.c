@@ -24,7 +24,7 @@ static void send_first(struct hti_stand_in *s)
     STAILQ_REMOVE_HEAD(&s->held_records, entry);
     s->held_records_bytes -= held->size;
     (void)hti_record_read(held->bytes, &record);
-    (void)hti_wire_send(&s->relay->wire, &record);
+    (void)hti_wire_send(&s->process->wire, &record);
     free(held);
 }
 
@@ -67,6 +67,6 @@ void hti_held_send(struct hti_stand_in *s, const struct hti_record *record)
 {
     if (s->waits == 0 || s->held.first == NULL || !hold(s, record)) {
         hti_held_send_all(s);
-        (void)hti_wire_send(&s->relay->wire, record);
+        (void)hti_wire_send(&s->process->wire, record);
     }
 }

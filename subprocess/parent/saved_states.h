@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* saved_states.h - the parent's part in carrying actors through an upgrade
- * (subprocess/wire/carry.h).  The *cargo* of a lineage is the parcels of its
- * latest upgrade.  They are kept until the probation is over, so that a
- * rollback can restore them again.
+ * (subprocess/wire/carry.h).  The parent holds the state that each actor has
+ * saved in the subprocess's latest upgrade.  The states are kept until the
+ * probation is over, so that a rollback can restore them again.
  *
  * Thread: any.  A comment names the locks that the caller must hold. */
 #ifndef HTI_SUBPROCESS_PARENT_SAVED_STATES_H
@@ -13,30 +13,29 @@
 #include "subprocess/child_process.h"
 #include "subprocess/wire/carry.h"
 
-struct hti_parcel;
+struct hti_saved_state;
 struct hti_stand_in;
 
-enum hti_cargo_stage {
-    HTI_CARGO_NONE,
-    HTI_CARGO_SAVES,
-    HTI_CARGO_SAVED,
-    HTI_CARGO_RESTORES,
-    HTI_CARGO_RESTORED,
-    HTI_CARGO_KEPT,       /* the taker has been promoted */
-    HTI_CARGO_ROLLS_BACK, /* it has crashed, and the next process is the taker
-                           */
+enum hti_saved_states_stage {
+    HTI_STATES_NONE,
+    HTI_STATES_SAVES,
+    HTI_STATES_SAVED,
+    HTI_STATES_RESTORES,
+    HTI_STATES_RESTORED,
+    HTI_STATES_KEPT,       /* the taker has been promoted */
+    HTI_STATES_ROLLS_BACK, /* it has crashed; the next process takes over */
 };
 
-struct hti_cargo {
+struct hti_saved_states {
     pthread_mutex_t lock; /* guards the rest */
-    enum hti_cargo_stage stage;
-    uint64_t giver, taker; /* the ids of their relays; the giver may be 0 */
+    enum hti_saved_states_stage stage;
+    uint64_t giver, taker; /* the processes' ids; the giver may be 0 */
     bool is_strict;        /* a failure ends the upgrade */
     bool rolled_back;
-    struct hti_parcel *parcels;
+    struct hti_saved_state *saved;
     size_t count, cap;
-    size_t fetched;    /* of the parcels */
-    size_t bytes, fds; /* in all parcels */
+    size_t fetched;    /* of the states */
+    size_t bytes, fds; /* in all states */
     size_t actors;     /* that the giver has, saved or not */
     void (*close)(int fd);
     uint64_t looked_ms, silent_ms; /* since the latest step of a process */
@@ -44,32 +43,34 @@ struct hti_cargo {
     struct hti_carry_report report;
 };
 
-/* Takes the cargo of a process that is about to be promoted one step further.
- * Returns true if the promotion can follow.  It needs the locks of the lineage
- * and the relay. */
-bool hti_cargo_advance(struct hti_relay *taker);
+/* Takes the next step before a promotion: the old process saves its actors, and
+ * then the taker restores them.  Returns true if the promotion can follow.  It
+ * needs the locks of the subprocess and the taker. */
+bool hti_saved_states_advance(struct hti_child_process *taker);
 /* Makes the successors take over from the saved actors.  It needs the locks of
- * the lineage, the relay and the directory. */
-void hti_cargo_hand_over(struct hti_relay *taker,
-                         const struct hti_relay *before);
-/* The process has ended.  A broken connection is not enough, since the process
- * may still use its descriptors.  It needs the relay's lock. */
-void hti_cargo_end(struct hti_relay *relay, bool on_probation);
+ * the subprocess, the taker and the directory. */
+void hti_saved_states_hand_over(struct hti_child_process *taker,
+                                const struct hti_child_process *before);
+/* Notes that a process has ended.  If it was the taker and was not promoted,
+ * the saved actors go on in the old process.  Do not call it when only the
+ * connection has broken, because the process may then still use the actors'
+ * descriptors.  It needs the process's lock. */
+void hti_saved_states_end(struct hti_child_process *process, bool on_probation);
 /* Returns whether a rollback will restore the actor of a stand-in.  Then
- * hti_cargo_keep() should make a keeper stand for it meanwhile.  Both need the
- * locks of the relay and the directory. */
-bool hti_cargo_will_restore(const struct hti_stand_in *stand_in);
-void hti_cargo_keep(struct hti_stand_in *stand_in, uint64_t keeper);
-/* Drops the parcel of a successor that has ended, whose connections would
- * otherwise stay open.  It needs the relay's lock. */
-void hti_cargo_drop(const struct hti_stand_in *stand_in);
-void hti_cargo_fini(struct hti_cargo *cargo);
+ * hti_saved_states_keep() should make a keeper stand for it meanwhile.  Both
+ * need the locks of the process and the directory. */
+bool hti_saved_states_will_restore(const struct hti_stand_in *stand_in);
+void hti_saved_states_keep(struct hti_stand_in *stand_in, uint64_t keeper);
+/* Drops the saved state of a successor that has ended, because its connections
+ * would otherwise stay open.  It needs the process's lock. */
+void hti_saved_states_drop(const struct hti_stand_in *stand_in);
+void hti_saved_states_fini(struct hti_saved_states *states);
 
 /* These handle an HTI_RECORD_CARRY as hti_wire_ops.handle() does: a record,
- * with the relay's lock held, and a question. */
-const char *hti_cargo_handle(struct hti_relay *relay,
-                             const struct hti_record *record);
-const char *hti_cargo_answer(struct hti_relay *relay,
-                             const struct hti_record *question);
+ * with the process's lock held, and a question. */
+const char *hti_saved_states_handle(struct hti_child_process *process,
+                                    const struct hti_record *record);
+const char *hti_saved_states_answer(struct hti_child_process *process,
+                                    const struct hti_record *question);
 
 #endif /* HTI_SUBPROCESS_PARENT_SAVED_STATES_H */

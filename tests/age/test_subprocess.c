@@ -65,12 +65,12 @@ TEST(test_exposed_actors)
 
 static void crash_and_restart(void)
 {
-    const struct hti_relay_end end = {.why = {HT_EXIT_FAILED, "SIGSEGV"},
-                                      .restarts = true};
+    const struct hti_child_process_end end = {
+        .why = {HT_EXIT_FAILED, "SIGSEGV"}, .restarts = true};
 
     pipe_process_crash(scene.processes[SHOP], &end);
     scene.processes[SHOP] =
-        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+        pipe_process_start(scene.parent, scene.subprocesses[SHOP]);
     pipe_process_promote(scene.processes[SHOP]);
 }
 

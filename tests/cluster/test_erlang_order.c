@@ -65,12 +65,12 @@ TEST(test_a_call_that_times_out_leaves_no_monitor)
 
 TEST(test_a_cast_that_can_never_go_holds_up_no_other)
 {
-    struct hti_lineage *lineage;
+    struct hti_configured_subprocess *subprocess;
     struct pipe_process *p;
 
     connected(USUAL);
-    CHECK_OK(hti_lineage_new(c->node, "shop", &lineage));
-    p = pipe_process_start(c, lineage);
+    CHECK_OK(hti_configured_subprocess_new(c->node, "shop", &subprocess));
+    p = pipe_process_start(c, subprocess);
     pipe_process_promote(p);
     CHECK_OK(ht_atom_reserve(c->node, "server", HT_ATOM_PROGRAM));
     c->cluster->erl->atoms[HTI_ERL_BY_PROGRAM] = INT32_MAX;
@@ -80,7 +80,7 @@ TEST(test_a_cast_that_can_never_go_holds_up_no_other)
     HEARS(&e, REG_SEND, "{'$gen_cast', ok}");
     hears_nothing(&e);
     pipe_process_stop(p);
-    hti_lineage_free(lineage);
+    hti_configured_subprocess_free(subprocess);
 }
 
 CHECK_MAIN(NULL, finish)

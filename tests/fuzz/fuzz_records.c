@@ -13,8 +13,8 @@
 
 static struct pipe_world *w;
 static struct pipe_node *parent, *remote;
-static struct hti_lineage *lineage;
-static struct hti_relay *process, *before;
+static struct hti_configured_subprocess *subprocess;
+static struct hti_child_process *process, *before;
 static ht_ref near, far; /* actors of the parent and of the other node */
 static const uint8_t zeros[8192];
 
@@ -86,8 +86,8 @@ static void send_record(const uint8_t *x)
 
     hti_record_write(bytes, &record, NULL, 0);
     (void)hti_wire_receive(
-        record.kind > HTI_RECORD_ANSWER ? hti_relay_questions(process)
-                                        : hti_relay_wire(process),
+        record.kind > HTI_RECORD_ANSWER ? hti_child_process_questions(process)
+                                        : hti_child_process_wire(process),
         (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
 }
 
@@ -95,7 +95,8 @@ static void send_record(const uint8_t *x)
  * its own pids or another. */
 static void send_carry(const uint8_t *x)
 {
-    struct hti_relay *from = x[2] % 2 && before != NULL ? before : process;
+    struct hti_child_process *from =
+        x[2] % 2 && before != NULL ? before : process;
     const uint64_t own = (uint64_t)from->number << 24 | (1u + x[3] % 4);
     const uint64_t ids[] = {process->id, x[4] / 4u, UINT64_C(1) << 32 | 1, 0};
     const struct hti_record record = {.kind = HTI_RECORD_CARRY,
@@ -112,7 +113,8 @@ static void send_carry(const uint8_t *x)
 
     hti_record_write(bytes, &record, NULL, 0);
     (void)hti_wire_receive(
-        x[2] / 2 % 2 ? hti_relay_questions(from) : hti_relay_wire(from),
+        x[2] / 2 % 2 ? hti_child_process_questions(from)
+                     : hti_child_process_wire(from),
         (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
 }
 
@@ -132,25 +134,26 @@ static void on_broken(void *arg, ht_err err, const char *why)
     require(err != HT_OK && why[0] != '\0');
 }
 
-static struct hti_relay *attach(void)
+static struct hti_child_process *attach(void)
 {
-    static const struct hti_relay_ops ops = {nothing, on_promoted, nothing,
-                                             on_broken, nothing};
-    const struct hti_relay_config config = {.ops = &ops, .finish = nothing};
-    struct hti_relay *relay;
+    static const struct hti_child_process_ops ops = {
+        nothing, on_promoted, nothing, on_broken, nothing};
+    const struct hti_child_process_config config = {.ops = &ops,
+                                                    .finish = nothing};
+    struct hti_child_process *attached;
 
-    require(hti_relay_new(lineage, &config, &relay) == HT_OK);
-    return relay;
+    require(hti_child_process_new(subprocess, &config, &attached) == HT_OK);
+    return attached;
 }
 
-static void end(struct hti_relay **p)
+static void end(struct hti_child_process **p)
 {
     if (*p != NULL) {
-        hti_relay_end(*p,
-                      &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "crash"},
-                                              .restarts = true,
-                                              .on_probation = (*p)->id % 2 == 0,
-                                              .call = 1});
+        hti_child_process_end(*p, &(struct hti_child_process_end){
+                                      .why = {HT_EXIT_FAILED, "crash"},
+                                      .restarts = true,
+                                      .on_probation = (*p)->id % 2 == 0,
+                                      .call = 1});
         *p = NULL;
     }
 }
@@ -172,7 +175,7 @@ static void step(const uint8_t *x, size_t left)
     } else if (x[0] % 16 < 11) {
         send_record(x);
     } else if (x[0] % 16 == 11) {
-        hti_relay_promote(process);
+        hti_child_process_promote(process);
         pipe_run(w, x[1] % 64u);
     } else if (x[0] % 16 == 12) {
         (void)!ht_cast(parent->node, x[1] % 2 ? near : far, "go", NULL, 0);
@@ -180,10 +183,10 @@ static void step(const uint8_t *x, size_t left)
     } else if (x[0] % 16 == 13) {
         pipe_stall(parent, remote, x[1] % 2);
     } else if (x[0] % 16 == 14) {
-        (void)hti_wire_receive(hti_relay_wire(process),
+        (void)hti_wire_receive(hti_child_process_wire(process),
                                (ht_bytes){x + 1, left - 1});
     }
-    if (x[0] % 16 == 15 || hti_relay_wire(process)->err != HT_OK) {
+    if (x[0] % 16 == 15 || hti_child_process_wire(process)->err != HT_OK) {
         replace(x[1] % 2);
     }
 }
@@ -211,14 +214,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     pipe_settle(w);
     near = ht_find(parent->node, "near");
     far = ht_find(parent->node, "far");
-    require(hti_lineage_new(parent->node, "shop", &lineage) == HT_OK);
+    require(hti_configured_subprocess_new(parent->node, "shop", &subprocess) ==
+            HT_OK);
     process = attach();
     for (; size >= 8; data += 8, size -= 8) {
         step(data, size);
     }
     end(&before);
     end(&process);
-    hti_lineage_free(lineage);
+    hti_configured_subprocess_free(subprocess);
     pipe_stall(parent, remote, false);
     pipe_run(w, 100);
     require(ht_is_alive(parent->node, far) &&

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pipe_process.h - subprocesses in memory, for the nodes of pipe.h.
  *
- * A process is a real runtime with an uplink, whose records reach a real relay
+ * A process is a real runtime with an uplink, whose records reach a real parent
  * when the test moves them.  It has the clock of its parent's world.
  *
  * Thread: one.  If the harness itself fails, it aborts. */
@@ -14,8 +14,8 @@
 
 struct pipe_process {
     ht_node *node; /* in which the test spawns the process's actors */
-    struct hti_relay *relay;
-    /* What the relay has reported. */
+    struct hti_child_process *child;
+    /* What hti_child_process_ops has reported. */
     bool ready, promoted, drained, may_roll_back;
     ht_err broken;
     char why[128]; /* it is broken */
@@ -29,15 +29,16 @@ struct pipe_process {
 };
 
 /* Starts a process, which is not ready yet. */
-struct pipe_process *pipe_process_start(struct pipe_node *parent,
-                                        struct hti_lineage *lineage);
+struct pipe_process *
+pipe_process_start(struct pipe_node *parent,
+                   struct hti_configured_subprocess *subprocess);
 /* Makes it ready, promotes it, and calls pipe_process_settle(). */
 void pipe_process_promote(struct pipe_process *process);
 /* Ends its actors in order, and then ends it. */
 void pipe_process_stop(struct pipe_process *process);
 /* Ends it at once.  What it has not written is lost. */
 void pipe_process_crash(struct pipe_process *process,
-                        const struct hti_relay_end *end);
+                        const struct hti_child_process_end *end);
 
 /* These move at most max bytes to the parent or from it, and return whether
  * there were any. */

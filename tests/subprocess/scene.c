@@ -37,11 +37,11 @@ void scene_start_with(uint64_t seed, const struct pipe_opts *opts)
     CHECK_OK(pipe_connect(scene.remote, "a:1", NULL, true, NULL, NULL));
     pipe_settle(scene.world);
     for (enum place place = SHOP; place <= BANK; place++) {
-        CHECK_OK(hti_lineage_new(node_at(PARENT),
-                                 place == SHOP ? "shop" : "bank",
-                                 &scene.lineages[place]));
+        CHECK_OK(hti_configured_subprocess_new(node_at(PARENT),
+                                               place == SHOP ? "shop" : "bank",
+                                               &scene.subprocesses[place]));
         scene.processes[place] =
-            pipe_process_start(scene.parent, scene.lineages[place]);
+            pipe_process_start(scene.parent, scene.subprocesses[place]);
         pipe_process_promote(scene.processes[place]);
     }
 }
@@ -54,7 +54,7 @@ void scene_stop(void)
         if (scene.processes[place] != NULL) {
             pipe_process_stop(scene.processes[place]);
         }
-        hti_lineage_free(scene.lineages[place]);
+        hti_configured_subprocess_free(scene.subprocesses[place]);
     }
     run(5);
     for (uint32_t i = 1; hti_slot_at(parent, i) != NULL; i++) {

@@ -13,7 +13,7 @@ enum place { PARENT, SHOP, BANK, REMOTE, PLACES };
 extern struct scene {
     struct pipe_world *world;
     struct pipe_node *parent, *remote;
-    struct hti_lineage *lineages[PLACES];
+    struct hti_configured_subprocess *subprocesses[PLACES];
     struct pipe_process *processes[PLACES];
 } scene;
 

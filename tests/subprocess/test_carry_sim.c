@@ -146,7 +146,7 @@ static void supervise(void)
         starting = NULL;
         promotions++;
     } else if (starting != NULL && starting->ready) {
-        hti_relay_promote(starting->relay);
+        hti_child_process_promote(starting->child);
     }
     for (unsigned i = 0; i < PROCESSES_MAX; i++) {
         expect(processes[i] == NULL || processes[i]->broken == HT_OK,
@@ -162,7 +162,7 @@ static void crash(unsigned i)
 {
     struct pipe_process *p = processes[i];
 
-    pipe_process_crash(p, &(struct hti_relay_end){
+    pipe_process_crash(p, &(struct hti_child_process_end){
                               .why = {HT_EXIT_FAILED, "crash"},
                               .restarts = true,
                               .on_probation = p == serving && on_probation});
@@ -186,7 +186,7 @@ static void step(void)
     } else if (what < 21 && starting == NULL) {
         if (serving != NULL) {
             on_probation = false;
-            hti_lineage_unload(scene.lineages[SHOP]);
+            hti_configured_subprocess_drop_states(scene.subprocesses[SHOP]);
         }
         start_process();
     } else if (what == 22 && cells.may_lose) {

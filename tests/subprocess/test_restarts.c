@@ -7,7 +7,7 @@
 
 static struct witness a, b, old, new;
 
-static const struct hti_relay_end segfault = {
+static const struct hti_child_process_end segfault = {
     .why = {HT_EXIT_FAILED, "SIGSEGV"}, .restarts = true};
 
 static int start(void **state)
@@ -28,7 +28,7 @@ static int stop(void **state)
 static struct pipe_process *start_next(struct witness *w, const char *name)
 {
     struct pipe_process *p =
-        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+        pipe_process_start(scene.parent, scene.subprocesses[SHOP]);
 
     witness_in(w, p->node, (ht_actor_spec){.name = name});
     scene.processes[SHOP] = p;
@@ -37,7 +37,7 @@ static struct pipe_process *start_next(struct witness *w, const char *name)
 
 TEST(test_only_the_guilty_call_fails)
 {
-    struct hti_relay_end end = segfault;
+    struct hti_child_process_end end = segfault;
     ht_monitor_id monitor;
     ht_actor *callee;
 
@@ -65,11 +65,11 @@ TEST(test_a_process_inherits_enough_generations)
     static const uint32_t last_and_next[][2] = {{7, 8}, {UINT32_MAX - 2, 0}};
 
     for (size_t i = 0; i < 2; i++) {
-        struct hti_relay *relay = scene.processes[SHOP]->relay;
-        unsigned number = relay->number;
+        struct hti_child_process *process = scene.processes[SHOP]->child;
+        unsigned number = process->number;
 
-        relay->last_generation = last_and_next[i][0];
-        relay->lineage->family->last_number = number - 1;
+        process->last_generation = last_and_next[i][0];
+        process->subprocess->family->last_number = number - 1;
         pipe_process_stop(scene.processes[SHOP]);
         scene.processes[SHOP] = NULL;
         run(10);
@@ -93,7 +93,7 @@ TEST(test_a_call_whose_answer_is_lost_in_its_crash_is_guilty)
 {
     static const ht_behavior behavior = {.handle = answer_and_crash};
     struct pipe_process *p = scene.processes[SHOP];
-    struct hti_relay_end end = segfault;
+    struct hti_child_process_end end = segfault;
 
     CHECK_OK(ht_spawn(
         p->node, &(ht_actor_spec){.behavior = &behavior, .name = "x"}, NULL));

@@ -92,7 +92,7 @@ static void start_process(void)
     for (unsigned i = 0; starting == NULL && i < PROCESSES_MAX; i++) {
         if (processes[i] == NULL) {
             starting = processes[i] =
-                pipe_process_start(scene.parent, scene.lineages[SHOP]);
+                pipe_process_start(scene.parent, scene.subprocesses[SHOP]);
             CHECK_OK(ht_spawn(starting->node, &spec, NULL));
             hti_uplink_ready(starting->node);
         }
@@ -105,7 +105,7 @@ static void supervise(void)
     if (starting != NULL && starting->promoted) {
         starting = NULL;
     } else if (starting != NULL && starting->ready) {
-        hti_relay_promote(starting->relay);
+        hti_child_process_promote(starting->child);
     }
     for (unsigned i = 0; i < PROCESSES_MAX; i++) {
         if (processes[i] != NULL && processes[i]->drained) {
@@ -119,8 +119,8 @@ static void crash(unsigned i)
 {
     starting = starting == processes[i] ? NULL : starting;
     pipe_process_crash(processes[i],
-                       &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "crash"},
-                                               .restarts = true});
+                       &(struct hti_child_process_end){
+                           .why = {HT_EXIT_FAILED, "crash"}, .restarts = true});
     processes[i] = NULL;
     supervise();
     start_process();

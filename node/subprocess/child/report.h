@@ -51,8 +51,8 @@ enum hti_birth_text {
     HTI_BIRTH_TEXTS
 };
 
-/* The kind of the record (hti_relay_send()) that changes the log level.  It has
- * one byte. */
+/* The kind of the record (hti_child_process_send()) that changes the log level.
+ * It has one byte. */
 #define HTI_RECORD_LOG_LEVEL 1
 
 /* Why a subprocess has ended. */
@@ -86,7 +86,8 @@ enum hti_crash_number {
     HTI_CRASH_SIGNAL, /* 0: the process exits */
     HTI_CRASH_HAS_ADDRESS,
     HTI_CRASH_ADDRESS,
-    HTI_CRASH_PID, /* this and the next two are those of hti_relay_end */
+    /* The next three are members of struct hti_child_process_end. */
+    HTI_CRASH_PID,
     HTI_CRASH_CALL,
     HTI_CRASH_TAG,
     HTI_CRASH_IS_ENTITY,

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 /* A healthy process has no more messages under way. */
-#define MESSAGES_MAX (HTI_PARCEL_FDS_MAX / HTI_FDS_AT_ONCE + 1)
+#define MESSAGES_MAX (HTI_CARRY_FDS_MAX / HTI_FDS_AT_ONCE + 1)
 
 /* A message of one byte, with room for descriptors. */
 struct envelope {

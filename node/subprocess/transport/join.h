@@ -21,7 +21,7 @@
 struct hti_parent {
     const char *node_name;  /* NAME@HOST */
     const char *subprocess; /* the name of this subprocess */
-    ht_bytes settings;      /* as given to hti_relay_attach() */
+    ht_bytes settings;      /* as given to hti_child_process_attach() */
 };
 
 /* Blocks until the parent's first record has arrived on fd, and takes ownership
