@@ -260,9 +260,10 @@ static ht_err push_answer(struct hti_link *link,
     return HT_OK;
 }
 
-/* Whether the caller's monitor tells it of the error.  That of an actor that
- * has ended does so by itself, with the actor's reason; and one of an actor
- * that the peer may not reach has done so already. */
+/* An Erlang caller monitors the actor that it calls.  Returns whether that
+ * monitor reports the error, so that no answer is needed.  The monitor fires by
+ * itself if the actor has ended, and has fired already if the peer may not
+ * reach the actor.  If there was no such actor, this function fires it. */
 static bool is_told_by_monitor(struct hti_link *link,
                                const struct hti_origin *origin,
                                const struct caller *caller,
