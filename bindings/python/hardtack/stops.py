@@ -3,12 +3,15 @@
 
 import asyncio
 import contextlib
+import contextvars
 import json
 from collections.abc import Iterable
 
 from . import _native, logs
 
 NAMED_MAX = 20  # hooks that the log names as cut
+
+in_stop_hook = contextvars.ContextVar("in_stop_hook", default=False)
 
 
 class StopHooks:
@@ -18,7 +21,14 @@ class StopHooks:
         self._bridge = bridge
         self._labels: dict[int, str] = {}  # by pid, for the hooks that have not returned
         self._awaited: set[int] = set()  # the pids of the actors whose hooks have time left
-        self.is_closing = False
+        self._is_closing = False
+
+    def seems_closed(self) -> bool:
+        """Whether a missing actor means to the running code that the node has closed.
+
+        The actors with an on_stop() end just before their node.  Only their hooks are to see the node work on.
+        """
+        return self._is_closing and not in_stop_hook.get()
 
     def begin(self, pid: int, label: str, hook: asyncio.Task[None]) -> None:
         self._awaited.add(pid)
@@ -41,11 +51,11 @@ class StopHooks:
             for pid in pids:
                 _native.shut_down(self._bridge, pid)
                 self._awaited.add(pid)
-        self.is_closing = True
+        self._is_closing = True
         self._resume_close()
 
     def _resume_close(self) -> None:
-        if self.is_closing and not self._awaited:
+        if self._is_closing and not self._awaited:
             _native.resume_close(self._bridge)
 
     def log_cut(self) -> None:
