@@ -11,7 +11,8 @@ from . import _native, logs
 
 NAMED_MAX = 20  # hooks that the log names as cut
 
-in_stop_hook = contextvars.ContextVar("in_stop_hook", default=False)
+# True in an on_stop(), and in a handler that begins while the node closes, because a hook may have called it.
+serves_stop_hook = contextvars.ContextVar("serves_stop_hook", default=False)
 
 
 class StopHooks:
@@ -21,14 +22,14 @@ class StopHooks:
         self._bridge = bridge
         self._labels: dict[int, str] = {}  # by pid, for the hooks that have not returned
         self._awaited: set[int] = set()  # the pids of the actors whose hooks have time left
-        self._is_closing = False
+        self.is_closing = False
 
     def seems_closed(self) -> bool:
         """Whether a missing actor means to the running code that the node has closed.
 
         The actors with an on_stop() end just before their node.  Only their hooks are to see the node work on.
         """
-        return self._is_closing and not in_stop_hook.get()
+        return self.is_closing and not serves_stop_hook.get()
 
     def begin(self, pid: int, label: str, hook: asyncio.Task[None]) -> None:
         self._awaited.add(pid)
@@ -51,11 +52,11 @@ class StopHooks:
             for pid in pids:
                 _native.shut_down(self._bridge, pid)
                 self._awaited.add(pid)
-        self._is_closing = True
+        self.is_closing = True
         self._resume_close()
 
     def _resume_close(self) -> None:
-        if self._is_closing and not self._awaited:
+        if self.is_closing and not self._awaited:
             _native.resume_close(self._bridge)
 
     def log_cut(self) -> None:
