@@ -67,6 +67,7 @@ arm64: ## releasing: cross build for arm64 and `make demo` with qemu, in a fresh
 		sh -c 'make demo tour && apt-get install -qq -y --no-install-recommends clang >/dev/null && make stacks'
 
 newest: ## releasing: build and test with the newest libraries of conda-forge, and with its newest OpenSSL alone (needs micromamba)
+	$(Q)scripts/python-tools
 	$(Q)scripts/with-newest $(MAKE) --no-print-directory test BUILD=build/newest
 	$(Q)scripts/with-newest scripts/pytest --build=build/newest -n $(JOBS) -m ci $(addprefix tests/,storage gateway grpc python)
 	$(Q)scripts/with-newest --openssl scripts/build BUILD=build/newest-openssl CFLAGS=-O0 build/newest-openssl/libhardtack.so.$(VERSION)
