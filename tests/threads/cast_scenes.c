@@ -87,6 +87,11 @@ void play_casts(void)
     if (far != near && cast_bytes > 65536) {
         shuffle_add_patience(100);
     }
+    /* A cast that nearly fills a small outbox may not fit until the next
+     * heartbeat acknowledges the bytes before it (docs/limits.md). */
+    if (far != near && cast_bytes > 57000 && cast_bytes <= 65536) {
+        shuffle_add_patience(1100);
+    }
     spawn_target((ht_actor_spec){.behavior = &receiver,
                                  .mailbox_messages_max = between(0, 4)});
     if (one_in(3)) {
