@@ -27,7 +27,8 @@ class StopHooks:
     def seems_closed(self) -> bool:
         """Whether a missing actor means to the running code that the node has closed.
 
-        The actors with an on_stop() end just before their node.  Only their hooks are to see the node work on.
+        The actors with an on_stop() end just before their node.  Only their hooks, and the handlers that begin
+        while the node closes, see the node work on.
         """
         return self.is_closing and not serves_stop_hook.get()
 
