@@ -114,17 +114,31 @@ def valgrind_finds_a_kept_message(scene):
     contains(run(scene, "valgrind", "-q", "--error-exitcode=7", host(scene), "keep-a-message", code=7).stderr, "Invalid read")
 
 
+def static_links(scene):
+    """Returns the installed core's own flags for its static library."""
+    run(scene, "make", "-s", "-o", "installed-core", "install-core",
+        "BUILD=" + scene.build, "PREFIX=" + scene.path("core"), "DESTDIR=/", cwd=ROOT)
+    equal([path.name for path in Path(scene.path("core/lib")).glob("*.a")], ["libhardtack.a"])
+    flags = run(scene, "pkg-config", "--static", "--libs", scene.path("core/lib/pkgconfig/hardtack.pc")).stdout
+    return flags.replace("-lhardtack", scene.path("core/lib/libhardtack.a")).split()
+
+
+@scenario
+def the_free_lists_begin_with_a_node(scene):
+    """They also stay off for a program that wants to see each free()."""
+    links = static_links(scene)
+    module = build(scene, HOSTS / "decoder.c", "-shared", "-fPIC", links=links)
+    run(scene, build(scene, HOSTS / "loader.c", links=()), module)
+    program = build(scene, HOSTS / "lists.c", f"-I{ROOT}", links=links)
+    equal(run(scene, program).stdout, "0 1\n")
+    equal(run(scene, program, env={**scene.env, "MALLOC_PERTURB_": "1"}).stdout, "0 0\n")
+    equal(run(scene, build(scene, HOSTS / "lists.c", f"-I{ROOT}", "-DOWN_FREE", links=links)).stdout, "0 0\n")
+
+
 @named_scenario("a_module_is_unloaded", False)
 @named_scenario("a_module_with_the_static_library_is_unloaded", True)
 def unload(scene, static):
-    """The module is built by the installed core's own flags."""
-    links = ["-DWITH_GATEWAY", "-lhardtack-gateway", "-lhardtack"]
-    if static:
-        run(scene, "make", "-s", "-o", "installed-core", "install-core",
-            "BUILD=" + scene.build, "PREFIX=" + scene.path("core"), "DESTDIR=/", cwd=ROOT)
-        equal([path.name for path in Path(scene.path("core/lib")).glob("*.a")], ["libhardtack.a"])
-        flags = run(scene, "pkg-config", "--static", "--libs", scene.path("core/lib/pkgconfig/hardtack.pc")).stdout
-        links = flags.replace("-lhardtack", scene.path("core/lib/libhardtack.a")).split()
+    links = static_links(scene) if static else ["-DWITH_GATEWAY", "-lhardtack-gateway", "-lhardtack"]
     module = build(scene, HOSTS / "module.c", "-shared", "-fPIC", links=links)
     equal("HT-INVALID" in run(scene, build(scene, HOSTS / "loader.c", "-rdynamic", links=()), module).stderr, False)
 
