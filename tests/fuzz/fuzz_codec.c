@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_codec.c - typed/codec gives the verdict, the struct and the bytes that
- * protobuf-c gives.  The corpus has inputs on both sides of the limits of depth
- * and memory.
+ * protobuf-c gives.  The corpus has inputs on both sides of the limit of depth.
  *
  * Input: a byte for the type, a byte for a smaller budget, the message. */
 #include "tests/codec/compare.h"
