@@ -26,12 +26,43 @@ field_of(const ProtobufCMessageDescriptor *message, uint32_t number)
                : protobuf_c_message_descriptor_get_field(message, number);
 }
 
+struct check {
+    hti_is_text_fn is_text;
+    bool may_recur; /* a message field that is not repeated may occur twice */
+};
+
+/* The message fields that one message has had, without the repeated ones. */
+struct seen {
+    uint64_t bits;    /* one for each number modulo 64 */
+    uint32_t highest; /* number */
+};
+
+static bool is_valid(struct check *check,
+                     const ProtobufCMessageDescriptor *message,
+                     ht_bytes bytes,
+                     unsigned depth);
+
+/* Two numbers may share a bit.  Most encoders write rising numbers, so their
+ * messages are not taken for suspects even then. */
+static void note_field(struct check *check, struct seen *seen, uint32_t number)
+{
+    const uint64_t bit = UINT64_C(1) << number % 64;
+
+    if (number > seen->highest) {
+        seen->highest = number;
+    } else if ((seen->bits & bit) != 0) {
+        check->may_recur = true;
+    }
+    seen->bits |= bit;
+}
+
 /* Checks one field, whose key was read already. */
-static bool is_field_valid(const ProtobufCMessageDescriptor *message,
+static bool is_field_valid(struct check *check,
+                           const ProtobufCMessageDescriptor *message,
+                           struct seen *seen,
                            struct hti_pb_in *in,
                            uint32_t key,
-                           unsigned depth,
-                           hti_is_text_fn is_text)
+                           unsigned depth)
 {
     const ProtobufCFieldDescriptor *field;
     ht_bytes value;
@@ -51,21 +82,25 @@ static bool is_field_valid(const ProtobufCMessageDescriptor *message,
         return true;
     }
     if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-        return hti_pb_validate(field->descriptor, value, depth + 1, is_text);
+        if (field->label != PROTOBUF_C_LABEL_REPEATED) {
+            note_field(check, seen, field->id);
+        }
+        return is_valid(check, field->descriptor, value, depth + 1);
     }
-    if (is_text != NULL ? !is_text(message, field)
-                        : field->type != PROTOBUF_C_TYPE_STRING) {
+    if (check->is_text != NULL ? !check->is_text(message, field)
+                               : field->type != PROTOBUF_C_TYPE_STRING) {
         return true;
     }
     return hti_utf8_valid(value.data, value.len) && !has_nul(field, value);
 }
 
-bool hti_pb_validate(const ProtobufCMessageDescriptor *message,
+static bool is_valid(struct check *check,
+                     const ProtobufCMessageDescriptor *message,
                      ht_bytes bytes,
-                     unsigned depth,
-                     hti_is_text_fn is_text)
+                     unsigned depth)
 {
     struct hti_pb_in in = hti_pb_open(bytes);
+    struct seen seen = {0};
     uint32_t key;
 
     if (depth >= HTI_PB_DEPTH_MAX) {
@@ -73,10 +108,31 @@ bool hti_pb_validate(const ProtobufCMessageDescriptor *message,
     }
     while (in.p != in.end) {
         if (!hti_pb_key(&in, &key) ||
-            !is_field_valid(message, &in, key, depth, is_text)) {
+            !is_field_valid(check, message, &seen, &in, key, depth)) {
             return false;
         }
     }
+    return true;
+}
+
+bool hti_pb_validate(const ProtobufCMessageDescriptor *message,
+                     ht_bytes bytes,
+                     unsigned depth,
+                     hti_is_text_fn is_text)
+{
+    return is_valid(&(struct check){.is_text = is_text}, message, bytes, depth);
+}
+
+bool hti_pb_validate_for_join(const ProtobufCMessageDescriptor *message,
+                              ht_bytes bytes,
+                              bool *ret_may_recur)
+{
+    struct check check = {0};
+
+    if (!is_valid(&check, message, bytes, 0)) {
+        return false;
+    }
+    *ret_may_recur = check.may_recur;
     return true;
 }
 
@@ -151,13 +207,23 @@ static enum hti_pb_fault diagnose_field(struct diagnosis *d,
     return fault == HTI_PB_MALFORMED ? misfit(d, "has another type") : fault;
 }
 
-/* Reads a field.  The value stays empty unless the field has a length. */
+/* Reads a field.  The value stays empty unless the field has a length.
+ * protobuf-c refuses a key or a length that is padded to more than five bytes.
+ */
 static bool next_field(struct hti_pb_in *in, uint32_t *ret_key, ht_bytes *ret)
 {
+    const ptrdiff_t widest = 5;
+    const uint8_t *start = in->p;
+
     *ret = (ht_bytes){NULL, 0};
-    return hti_pb_key(in, ret_key) &&
-           ((*ret_key & 7) == HTI_PB_LEN ? hti_pb_len(in, ret)
-                                         : hti_pb_skip(in, *ret_key, 0));
+    if (!hti_pb_key(in, ret_key) || in->p - start > widest) {
+        return false;
+    }
+    if ((*ret_key & 7) != HTI_PB_LEN) {
+        return hti_pb_skip(in, *ret_key, 0);
+    }
+    start = in->p;
+    return hti_pb_len(in, ret) && (const uint8_t *)ret->data - start <= widest;
 }
 
 static bool is_well_formed(ht_bytes bytes)
@@ -210,6 +276,9 @@ static enum hti_pb_fault diagnose(struct diagnosis *d,
         field = protobuf_c_message_descriptor_get_field(message, key >> 3);
         if (field != NULL) {
             fault = diagnose_field(d, field, key & 7, value, depth);
+        } else if ((key & 7) == HTI_PB_GROUP) {
+            prepend(d, &(ProtobufCFieldDescriptor){.id = key >> 3});
+            return misfit(d, "is a group, which protobuf-c cannot read");
         }
     }
     for (unsigned i = 0; fault == HTI_PB_SOUND && i < message->n_fields; i++) {

@@ -28,6 +28,12 @@ bool hti_pb_validate(const ProtobufCMessageDescriptor *message,
                      ht_bytes bytes,
                      unsigned depth,
                      hti_is_text_fn is_text);
+/* Works as hti_pb_validate(message, bytes, 0, NULL).  It also tells whether a
+ * message field that is not repeated may occur twice, at any depth, so that no
+ * second pass has to look for that.  In rare cases it says so wrongly. */
+bool hti_pb_validate_for_join(const ProtobufCMessageDescriptor *message,
+                              ht_bytes bytes,
+                              bool *ret_may_recur);
 
 /* What is wrong with a message. */
 enum hti_pb_fault {
@@ -42,7 +48,8 @@ enum hti_pb_fault {
 
 /* Finds out why bytes were refused, by hti_pb_validate() or by protobuf-c.
  * Unless the result is HTI_PB_SOUND, it writes a sentence such as "the field
- * lines.count of shop.Order has another type".  The sentence has no values. */
+ * lines.count of shop.Order has another type".  The sentence has no values.
+ * If refused bytes are HTI_PB_SOUND, then memory was the cause. */
 enum hti_pb_fault hti_pb_diagnose(const ProtobufCMessageDescriptor *message,
                                   ht_bytes bytes,
                                   char ret_text[HTI_PB_FAULT_SIZE]);

@@ -3,10 +3,10 @@
  * descriptors, and frees decoded messages.
  *
  * The decoder never refuses a message.  It either makes the struct that
- * protobuf-c would make, or gives up, and then hti_pb_validate() and protobuf-c
- * decide.  It gives up at:
+ * protobuf-c would make, or gives up, and then hti_pb_unpack() decides.  It
+ * gives up at:
  *
- *   - anything that either of them would refuse;
+ *   - anything that hti_pb_unpack() would refuse;
  *   - a second value for a field or a oneof, which may have to be merged,
  *     unless it just overwrites a number;
  *   - a list whose elements do not follow each other;
