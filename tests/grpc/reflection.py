@@ -7,6 +7,7 @@ import subprocess
 from google.protobuf import descriptor_pb2, message_factory
 from grpc_harness import HERE, Client, bearer, compile_protos, plugin, pool_of, start
 from harness import LIMIT_S, ROOT, Skipped, equal, scenario, until
+from message_scenarios import build_holder
 
 GRPC_PROTOS = "/usr/share/grpc-proto"
 OWN = {"grpc.health.v1.Health": "grpc/health/v1/health.proto",
@@ -104,6 +105,28 @@ def descriptors_mean_what_the_protos_do(scene):
         {"file_by_filename": "nothing.proto"}, {"all_extension_numbers_of_type": "shapes.Secret"})
     equal({answer.error_response.error_code for answer in hidden}, {NOT_FOUND})
     equal(b"Secret" in b"".join(file.SerializeToString() for file in reflection.files("shapes.Shapes")), False)
+    node.stop()
+
+
+@scenario
+def declared_types_come_with_an_any(scene):
+    """Only b declares types, and its service reaches the Any through a type that the service of a has too."""
+    holder = build_holder(scene)
+    node = start(scene, "--load", holder, public="holder method=Echo, other")
+    reflection = Reflection(node)
+    equal(reflection.files("holder.Reason"), [])
+    b = scene.node("b", "--load", holder + ":other,declare", "--connect", node.address())
+    until("both are listed", lambda: reflection.services() == {"holder.Holder", "holder.Other"})
+    ours = pool_of(reflection.files("holder.Reason"))
+    theirs = pool_of(compile_protos(SHAPES[1], "holder.proto"))
+    equal(*(meaning(pool.FindMessageTypeByName("holder.Reason"), set()) for pool in (ours, theirs)))
+    b.stop()
+    node.stop()
+
+    os.remove(scene.path("key"))
+    os.remove(scene.cookie)
+    node = start(scene, "--load", holder + ":declare", public="holder method=Decode")
+    equal((len(Reflection(node).files("holder.Packed")), Reflection(node).files("holder.Reason")), (1, []))
     node.stop()
 
 

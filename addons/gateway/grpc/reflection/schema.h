@@ -6,7 +6,8 @@
  * not say where a package ends, or in which file a type stood.  So the files
  * are invented: one for each package, and more if packages use each other,
  * because imports must not form a cycle.  The result means the same on the wire
- * and in JSON.  It has only the types that the added methods need.
+ * and in JSON.  It has only the types that the added methods need, and the
+ * declared types if one of them is an Any.
  *
  * This module does no I/O.  Only one thread may use a schema, which borrows the
  * descriptions that were added to it. */
@@ -37,6 +38,7 @@ struct gw_symbol {
 
     struct gw_symbol **uses; /* the types of its fields or methods */
     size_t uses_count;
+    bool has_any; /* it is an Any, or is known to use one, directly or not */
     struct gw_symbol *parent; /* NULL: it stands directly in its package */
     struct gw_symbol *top;    /* its outermost message, or itself */
     SLIST_HEAD(gw_symbols, gw_symbol) nested;
