@@ -47,6 +47,17 @@ def schema_of_any(node, query):
 
 
 @scenario
+def messages_that_occur_twice(scene):
+    python = python_with_protobuf()
+    need_python(scene)
+    scene.make_cookie()
+    node = gateway(scene, "a", PUBLIC, "--load", build_holder(scene))
+    run(scene, "env", f"PYTHONPATH={scene.dir}:{scene.build}/python", python, "-B", SOURCES + "/twice.py",
+        str(node.gateway), SEED, os.environ.get("JSON_COUNT", "200"))
+    node.stop()
+
+
+@scenario
 def any_through_another_node(scene):
     """Only b declares types.  The gateway and the command line get them from its description."""
     python = python_with_protobuf()
