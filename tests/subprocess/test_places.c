@@ -399,4 +399,22 @@ TEST(test_each_kind_of_actor_frees_its_mailbox)
     }
 }
 
+static void keep_error(ht_actor *self, const ht_reply *reply, void *err)
+{
+    (void)self;
+    *(ht_err *)err = reply->err;
+}
+
+EVERYWHERE(an_expiry_that_comes_in_time_keeps_its_code)
+{
+    ht_err err = HT_OK;
+
+    AS(&a, CHECK_OK(ht_call_async(self, to_b, "Keep", NULL, 0, 1000, keep_error,
+                                  &err, NULL)));
+    settle();
+    AS(&b, CHECK_OK(ht_reply_error(self, b.kept, HT_EEXPIRED, NULL)));
+    settle();
+    CHECK_ERR(err, HT_EEXPIRED);
+}
+
 CHECK_MAIN(NULL, NULL)
