@@ -253,4 +253,39 @@ TEST(test_acknowledgements_do_not_count_for_the_rate)
     stop(&w);
 }
 
+static ht_err forward_to_nobody(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    return ht_forward(self, call, &(ht_dest){.name = "stok"}, "Count", NULL, 0);
+}
+
+TEST(test_only_the_log_explains_a_bare_error)
+{
+    static const ht_behavior behavior = {.handle = forward_to_nobody};
+    size_t count = 0;
+    uint64_t began_ms;
+    struct web w;
+
+    start((ht_gateway_config){0}, &w);
+    CHECK_OK(ht_spawn(gate.node,
+                      &(ht_actor_spec){.name = "shop", .behavior = &behavior},
+                      NULL));
+    began_ms = ht_now_ms(gate.node);
+    for (int i = 0; i < 20; i++) {
+        web_text(&w,
+                 "{\"to\":\"shop\",\"method\":\"a\\\"b\",\"payload\":\"\"}");
+        web_field(&w, "reason", answer, sizeof(answer));
+        assert_string_equal(answer, "no such actor");
+    }
+    log_expect(&gate.log, "HT-GATEWAY-FAILED to=\"shop\" method=\"a\\\"b\"",
+               "it exists, but has probably forwarded the call");
+    pthread_mutex_lock(&gate.log.lock);
+    for (size_t i = 0; i < gate.log.count; i++) {
+        count += strstr(gate.log.lines[i], "HT-GATEWAY-FAILED") != NULL;
+    }
+    pthread_mutex_unlock(&gate.log.lock);
+    CHECK(count <= 1 + (ht_now_ms(gate.node) - began_ms) / 1000);
+    stop(&w);
+}
+
 CHECK_MAIN(NULL, NULL)
