@@ -7,16 +7,11 @@
 
 #include "calculator.pb-c.h"
 
-static void print(const Calc__Result *result, void *ret_ok)
+static void print(const Calc__Result *result, void *arg)
 {
-    const char *reason;
-    ht_err err = ht_stub_error(&reason);
-
+    (void)arg;
     if (result != NULL)
         printf("%g\n", result->value);
-    else
-        fprintf(stderr, "client: %s: %s\n", ht_strerror(err), reason);
-    *(bool *)ret_ok = result != NULL;
 }
 
 int main(int argc, char **argv)
@@ -26,7 +21,6 @@ int main(int argc, char **argv)
     ht_node *node = NULL;
     ht_stub *stub = NULL;
     ht_dest to = {.group = "calculators", .tries = 3, .retry = HT_RETRY_LOST};
-    bool ok = false;
     ht_err err;
 
     if (argc != 4) {
@@ -40,11 +34,13 @@ int main(int argc, char **argv)
         err = ht_connect_wait(node, argv[1], NULL);
     if (!err)
         err = ht_stub_new_dest(node, &to, &calc__calculator__descriptor, &stub);
-    if (!err)
-        calc__calculator__eval(ht_stub_service(stub), &in, print, &ok);
-    else
-        fprintf(stderr, "client: %s: %s\n", ht_strerror(err), ht_start_error());
+    if (!err) {
+        calc__calculator__eval(ht_stub_service(stub), &in, print, NULL);
+        err = ht_stub_error(NULL);
+    }
+    if (err)
+        fprintf(stderr, "client: %s\n", ht_explain(node, err));
     ht_stub_free(stub);
     ht_node_free(node);
-    return !ok;
+    return err != HT_OK;
 }

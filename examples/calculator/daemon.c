@@ -35,7 +35,7 @@ int main(int argc, char **argv)
     if (!err)
         err = ht_run(file);
     if (err)
-        fprintf(stderr, "calculator: %s\n", ht_start_error());
+        fprintf(stderr, "calculator: %s\n", ht_explain(NULL, err));
     ht_config_free(file);
     return err != HT_OK;
 }

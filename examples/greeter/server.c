@@ -42,7 +42,7 @@ int main(void)
         err = ht_node_run(node);
     }
     if (err)
-        fprintf(stderr, "server: %s. %s\n", ht_strerror(err), ht_start_error());
+        fprintf(stderr, "server: %s\n", ht_explain(node, err));
     ht_node_free(node);
     return err != HT_OK;
 }

@@ -20,7 +20,7 @@ int main(void)
         fprintf(stderr, "ready\n");
     while (!err && !(err = ht_receive_any(self, HT_INFINITE, &got)))
         ht_reply_ok(self, got.call, "Ahoy!", 5);
-    fprintf(stderr, "server: %s. %s\n", ht_strerror(err), ht_start_error());
+    fprintf(stderr, "server: %s\n", ht_explain(node, err));
     ht_detach(self);
     ht_node_free(node);
     return 1;

@@ -43,7 +43,7 @@ int main(int argc, char **argv)
     if (!err)
         err = ht_node_run(node);
     if (err)
-        fprintf(stderr, "hello: %s: %s\n", ht_strerror(err), ht_start_error());
+        fprintf(stderr, "hello: %s\n", ht_explain(node, err));
     ht_node_free(node);
     return err != HT_OK;
 }

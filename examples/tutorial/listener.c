@@ -23,7 +23,7 @@ int main(void)
     while (!err && !(err = ht_receive_any(self, HT_INFINITE, &got)))
         if (got.msg)
             fprintf(stderr, "heard %s\n", ht_msg_variant(got.msg));
-    fprintf(stderr, "listener: %s. %s\n", ht_strerror(err), ht_start_error());
+    fprintf(stderr, "listener: %s\n", ht_explain(node, err));
     ht_detach(self);
     ht_node_free(node);
     return 1;

@@ -19,7 +19,7 @@ static int run(int argc, char **argv, const ht_part *const *parts)
     if (!err)
         err = ht_run(file);
     if (err)
-        fprintf(stderr, "%s: %s\n", argv[0], ht_start_error());
+        fprintf(stderr, "%s: %s\n", argv[0], ht_explain(NULL, err));
     ht_config_free(file);
     return err != HT_OK;
 }
