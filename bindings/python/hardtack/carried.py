@@ -42,6 +42,7 @@ class _Envelope:
     sockets: list[_Socket]  # in the order of the descriptors
     crashes: bool
     label: str
+    is_background: bool = False
 
 
 class CarriedRunner(LateRunner):
@@ -86,7 +87,7 @@ class CarriedRunner(LateRunner):
                 raise TypeError(f"{name} is a {type(sock).__name__}, but only a plain socket can be carried")
         sockets = {name: sock for name, sock in self._sockets().items() if sock.fileno() >= 0}
         rows = [_Socket(name, sock.gettimeout()) for name, sock in sockets.items()]
-        envelope = _Envelope(self._shape.save(self.served), rows, self.crashes, self.shown_as)
+        envelope = _Envelope(self._shape.save(self.served), rows, self.crashes, self.shown_as, self.is_background)
         fds = array.array("i", (sock.fileno() for sock in sockets.values()))
         return _native.encode(schema.dataclass_type(_Envelope).native, envelope), fds.tobytes()
 
@@ -116,6 +117,7 @@ class CarriedRunner(LateRunner):
             else:
                 sock.close()
         self.crashes, self.shown_as = envelope.crashes, self.shown_as or envelope.label
+        self.is_background |= envelope.is_background
         if attribute := self._shape.roles.get("restore"):
             await self._call_hook(functools.partial(getattr(self.served, attribute), saved))
 

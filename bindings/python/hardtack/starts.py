@@ -55,6 +55,8 @@ class LateRunner(Runner):
             await self._construct(data if kind == _native.BORN else None, code == 1)
             if self.shown_as:
                 self.set_label(self.shown_as)
+            if self.is_background:
+                self.set_background()
             await self._call_hook(self.served.on_start)
 
     async def _run_start(self, kind: int, code: int, data: bytes) -> str | None:
