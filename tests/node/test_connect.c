@@ -304,8 +304,8 @@ TEST(test_wrong_cookie)
         ht_node_free(b);
     }
     log_expect(&log, "HT-NODE-UNREACHABLE", "peer does not know our cookie");
-    log_expect(&log, "HT-CONN-REFUSED",
-               "peer has a cookie that we do not know");
+    log_expect_also(&log, "HT-CONN-REFUSED",
+                    "peer has a cookie that we do not know");
     log_fini(&log);
 }
 

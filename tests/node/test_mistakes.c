@@ -276,7 +276,7 @@ TEST(test_the_wrong_thread)
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &behavior, .arg = &other}, NULL));
     log_expect(&lines, "type=ht_connect_wait", "may not wait");
-    log_expect(&lines, "type=ht_node_drain", "a callback cannot");
+    log_expect_also(&lines, "type=ht_node_drain", "a callback cannot");
     CHECK_ERR(ht_reply_ok(other, (ht_call){0}, NULL, 0), HT_EINVAL);
     log_expect(&lines, "type=ht_reply_ok", "own callbacks");
 }
