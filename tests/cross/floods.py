@@ -14,7 +14,7 @@ from harness import Failed, TimedOut, equal
 from harness.process import run
 from table import Cells, Limit
 
-BYSTANDERS = "cast waiting-cast call large-call reply large-reply item group-cast store entity".split()
+BYSTANDERS = ["cast", "waiting-cast", "call", "large-call", "reply", "large-reply", "item", "group-cast", "store", "entity"]
 NEARLY_FULL = 7 << 20
 
 
@@ -47,8 +47,9 @@ def bystanders_succeed(flood, scene, link):
         raise (TimedOut if set(wrong.values()) == {"HT_ETIMEDOUT"} else Failed)(f"{wrong}\n{done.err}")
 
 
-FLOODS = """none small-casts casts-of-4k notified-casts waiting-casts waiting-casts-of-256k oversized-cast broadcasts forwards
-    large-calls oversized-call crowd-of-callers small-calls calls-at-limit large-replies small-replies streams joins""".split()
+FLOODS = ["none", "small-casts", "casts-of-4k", "notified-casts", "waiting-casts", "waiting-casts-of-256k", "oversized-cast", "broadcasts",
+          "forwards", "large-calls", "oversized-call", "crowd-of-callers", "small-calls", "calls-at-limit", "large-replies", "small-replies",
+          "streams", "joins"]
 NEVER_FULL = ["none", "waiting-casts-of-256k", "calls-at-limit", "streams"]
 # These cells have a flood and a bystander.
 BYSTANDER_LIMITS = [
