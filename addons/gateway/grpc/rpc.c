@@ -37,6 +37,11 @@ struct gw_rpc *gw_rpc_new(struct gw_h2 *h2, int32_t id)
     return rpc;
 }
 
+const char *gw_rpc_text(const struct gw_rpc *rpc, enum gw_rpc_text which)
+{
+    return (const char *)rpc->texts.data + rpc->text_at[which];
+}
+
 void gw_rpc_stop(struct gw_rpc *rpc, ht_err err)
 {
     bool was_open = rpc->stage == GW_RPC_OPEN;

@@ -127,17 +127,19 @@ void gw_rpc_free(struct gw_rpc *rpc);
 void gw_rpc_read(struct gw_rpc *rpc);
 /* Does whatever is due, and sets the connection's timer for the rest. */
 void gw_rpc_attend(struct gw_rpc *rpc, uint64_t now_ms);
+/* Returns one of the call's texts; "" means that it is missing. */
+const char *gw_rpc_text(const struct gw_rpc *rpc, enum gw_rpc_text which);
 /* Enters the stage FINISHED, and stops the handler. */
 void gw_rpc_stop(struct gw_rpc *rpc, ht_err err);
 
-/* ---- admit.c: the headers and the caller --------------------------------- */
+/* ---- head.c and admit.c: the headers and the caller ---------------------- */
 
 /* Reads the headers in conn->http, and admits or refuses the call. */
 void gw_rpc_begin(struct gw_rpc *rpc);
+/* Admits or refuses a call whose headers were read.  token may be NULL. */
+void gw_rpc_admit(struct gw_rpc *rpc, const char *token);
 /* Admits or refuses a call whose token has waited. */
 void gw_rpc_admit_again(struct gw_rpc *rpc);
-/* Returns one of the call's texts; "" means that it is missing. */
-const char *gw_rpc_text(const struct gw_rpc *rpc, enum gw_rpc_text which);
 /* Makes the call's caller the one whom the client's rights refer to, until the
  * next call is entered.  Returns the client. */
 struct gw_client *gw_rpc_enter(const struct gw_rpc *rpc);

@@ -26,6 +26,9 @@
 /* Handles the complete request in conn->http; the answer is sent now or
  * later. */
 void gw_api_request(struct gw_conn *conn);
+
+/* ---- api_answer.c ------------------------------------------------------- */
+
 /* Refuses a request that cannot be understood. */
 void gw_api_refuse(struct gw_conn *conn, unsigned status);
 /* Answers with an error; headers are lines with CR LF.  reason "": the error's
@@ -36,6 +39,8 @@ void gw_api_error(struct gw_conn *conn,
                   ht_err err,
                   const char *reason);
 
+/* Returns whether the client still waits for the answer to its request. */
+bool gw_http_is_waiting(const struct gw_client *client);
 /* These two functions answer the HTTP request for which the client waits,
  * unless the client has gone.  body is copied. */
 void gw_http_reply(struct gw_client *client,
