@@ -2,8 +2,10 @@
 // The auction as `make auction` starts it: sales go on when alpha is killed, which has the pages'
 // connections and the room "hold".
 "use strict";
+const assert = require("node:assert");
 const { spawn } = require("node:child_process");
 const path = require("node:path");
+const { fitsEveryScreen, repeat } = require("./layout.js");
 
 const RUN = path.join(__dirname, "..", "..", "examples", "auction", "run");
 const LIMIT_MS = 60000;
@@ -55,4 +57,24 @@ async function sale(scene) {
   await scene.shot(jack, "auction-phone");
 }
 
-module.exports = { "auction: a sale outlives its node": sale };
+async function fullScreen(scene) {
+  const said = await start(scene);
+  const url = /http:\S+/.exec(said)[0];
+  const dashboard = await scene.page(/http:\S+dashboard/.exec(said)[0]);
+  await shows(dashboard, "#numbers a", /^3nodes up/);
+  // The members of a new store begin anew when they form it, which is no restart.
+  assert.strictEqual(await dashboard.locator("#numbers a", { hasText: "restarts" }).textContent(), "0restarts");
+  await dashboard.close();
+
+  const [rival, page] = [await enter(scene, url, "M".repeat(24)), await enter(scene, url, "W".repeat(24))];
+  await page.click("#cabin button[value='50']");
+  await shows(page, "#purse li", /\d/);
+  await rival.click("#hold button[value='50']");
+  await shows(page, "#hold", "MMM");
+  // The page redraws its purse, so a copy gets the many lots.
+  await page.$eval("#purse", (purse) => { purse.before(purse.cloneNode(true)); purse.previousSibling.id = "copy"; purse.hidden = true; });
+  await repeat(page, "#copy li", 40);
+  await fitsEveryScreen(scene, page, "auction");
+}
+
+module.exports = { "auction: a sale outlives its node": sale, "auction: a full screen": fullScreen };

@@ -5,6 +5,7 @@ const assert = require("node:assert");
 const fs = require("node:fs");
 const net = require("node:net");
 const path = require("node:path");
+const { fitsEveryScreen } = require("./layout.js");
 
 const EXAMPLE = path.join(__dirname, "..", "..", "examples", "chat");
 const PASSWORD = "correct horse";
@@ -230,10 +231,69 @@ async function looks(scene) {
   }
 }
 
+// Many people with long names say more than a screen holds, in public and in private.
+async function fullScreen(scene) {
+  const chat = await started(scene, ["a"]);
+  const me = "W".repeat(32);
+  const page = await chat.page(me, "a");
+  const users = Array.from({ length: 25 }, (_, i) => `${"M".repeat(29)}-${i}`);
+  const tokens = users.map((user) => scene.run("token", "issue", "--key", chat.key, "--user", user).trim());
+  await page.evaluate(async ([all, to]) => {
+    const { connect } = await import("/hardtack.js");
+    for (const token of all) {
+      const ht = connect(location.origin, { token });
+      await ht.call("chat", "Attach", {});
+      await ht.call("chat", "Say", { channel: "normal", text: "unbroken".repeat(30), key: "1" });
+      await ht.call("chat", "Say", { channel: "@" + to, text: "psst", key: "2" });
+    }
+  }, [tokens, me]);
+  await say(page, "the last word");
+  await scene.until("all is shown", async () => (await texts(page)).length === 26 && await page.locator(".pending").count() === 0 &&
+    await page.locator("#people-list li").count() === 26);
+  await fitsEveryScreen(scene, page, "chat", { inView: ["li.message:last-child", "#text", "#send", "#leave", "#channels button"] });
+
+  await page.getByRole("button", { name: "Guild" }).first().click();
+  await fitsEveryScreen(scene, page, "chat-join", { inView: ["#guild-name", "#guild button"] });
+  await page.getByRole("textbox", { name: "Guild", exact: true }).fill("G".repeat(32));
+  await page.getByRole("button", { name: "Join" }).click();
+  await page.getByRole("button", { name: "Leave guild" }).waitFor();
+  await page.reload();
+  await online(page);
+  await page.getByRole("button", { name: "Guild" }).first().click();
+  await fitsEveryScreen(scene, page, "chat-guild", { inView: ["#guild-leave", "#text"] });
+
+  await page.setViewportSize({ width: 390, height: 780 });
+  await page.getByRole("button", { name: /people/ }).click();
+  await page.getByRole("complementary").getByRole("button", { name: users[9], exact: true }).click();
+  await fitsEveryScreen(scene, page, "chat-private", { inView: ["li.message:last-child", "#text"] });
+  await fitsEveryScreen(scene, await scene.page(chat.nodes.a.url("/")), "chat-login");
+}
+
+async function noMajority(scene) {
+  const chat = await started(scene);
+  const page = await chat.page("alice", "a");
+  await say(page, "one");
+  await hears(scene, page, ["one"]);
+  await scene.until("all three vote", () => JSON.parse(chat.nodes.a.run("call", "a@test:hardtack.kv", "Status", "{}")).members
+    .filter((member) => member.role === "voter").length === 3);
+  await Promise.all([chat.nodes.b.kill(), chat.nodes.c.kill()]);
+  await page.locator("#status", { hasText: "paused" }).waitFor();
+  await page.getByText("no message can be sent now").waitFor();
+  await say(page, "two");
+  assert.match(await page.locator(".why").innerText(), /^Too few of the chat's nodes are running\. Try again$/);
+  await scene.shot(page, "chat-no-majority");
+  await scene.node("b", "--config", chat.config, "--kv-directory", scene.path("b.kv"), "--connect", chat.nodes.a.address());
+  await page.locator("#status", { hasText: "online" }).waitFor();
+  await page.getByRole("button", { name: "Try again" }).click();
+  await hears(scene, page, ["one", "two"]);
+}
+
 module.exports = {
   "chat: two users on two nodes": twoNodes,
   "chat: a second login kicks the first": secondLogin,
   "chat: a connection is cut and resumed": cutAndResumed,
   "chat: a node dies, nothing is missing or doubled": nodeDies,
   "chat: how it looks": looks,
+  "chat: a full screen": fullScreen,
+  "chat: without a majority it says so": noMajority,
 };

@@ -4,6 +4,7 @@
 const assert = require("node:assert");
 const fs = require("node:fs");
 const path = require("node:path");
+const { fitsEveryScreen } = require("./layout.js");
 
 const DESKTOP = { width: 1280, height: 800 };
 const PHONE = { width: 390, height: 844 };
@@ -256,7 +257,39 @@ async function looksBeyondSystemActors(scene) {
   assert.deepStrictEqual(look({ beyond_system: true }), [["hardtack.admin", true], ["calculator", false]]);
 }
 
+// Returns what is wrong if the lists of the overview show less than two rows, or too little of a name.
+const squeezed = (page) => page.evaluate(() => ["#busiest .wide", "#happened ol", "#busiest td"].filter((selector) => {
+  const list = document.querySelector(selector);
+  return list.clientWidth < 80 || list.clientHeight < Math.min(list.scrollHeight, selector === "#happened ol" ? 50 : 75);
+}).map((selector) => `${selector} is squeezed`));
+
+// Nodes and entities with long names, of which many need attention.
+async function fullScreen(scene) {
+  const { back, post, visit } = await cluster(scene);
+  const longId = "a-very-long-identifier-".repeat(8);
+  for (let i = 0; i < 9; i++) assert.ok((await post("operator", `device/${longId}/Report`, { key: "note", value: "x".repeat(300) })).ok);
+  for (let i = 0; i < 8; i++) {
+    const ill = await scene.node(`a-node-whose-name-is-much-too-long-${i}`, "--connect", back.address(), "--load", scene.plugin("faulty"));
+    ill.run("call", `${ill.full}:faulty`, "Fault", "[]");
+  }
+  const page = await visit("operator", "");
+  await scene.until("all concerns are shown", async () => await page.locator("#concerns li").count() >= 9);
+  await page.waitForSelector("#busiest td");
+  await fitsEveryScreen(scene, page, "overview", { more: () => squeezed(page) });
+  const views = {
+    nodes: "#links td", actors: "#handled td", "tree?node=back@test": "#tree li", [`entities?type=device&id=${longId}`]: "#state pre",
+    subprocesses: "#crashes li", store: "#stores td", clients: "#clients td", latency: "#latency td",
+    [`call?target=device/${longId}&method=Desire`]: "#request-type",
+  };
+  for (const [view, filled] of Object.entries(views)) {
+    await go(page, `#/${view}`);
+    await page.waitForSelector(filled);
+    await fitsEveryScreen(scene, page, view.split("?")[0]);
+  }
+}
+
 module.exports = {
   "dashboard: views, calls, entities, crashes": tour,
+  "dashboard: a full screen": fullScreen,
   "dashboard: system actors crowd out no others": looksBeyondSystemActors,
 };

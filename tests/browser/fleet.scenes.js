@@ -5,6 +5,7 @@
 const assert = require("node:assert");
 const { spawn } = require("node:child_process");
 const path = require("node:path");
+const { fitsEveryScreen, repeat } = require("./layout.js");
 
 const RUN = path.join(__dirname, "..", "..", "examples", "fleet", "run");
 const LIMIT_MS = 60000;
@@ -34,6 +35,9 @@ async function live(scene) {
   await allCountsGrow(scene, page);
   assert.match(await page.innerText("section:has-text('icebox') .statistics"), /^mean -1\d\.\d ± \d/);
   await scene.shot(page, "fleet");
+  await page.$eval("section h2", (name) => { name.textContent = "thermometer".repeat(8); });
+  await repeat(page, "section", 30);
+  await fitsEveryScreen(scene, page, "fleet");
 
   run.kill("SIGINT");
   assert.strictEqual(await closed, 0, said);

@@ -4,6 +4,7 @@
 //   const chat = new Chat({ places: ["host:port"], token, user });
 //   chat.on("message", (m, old) => ...)   somebody spoke; old: before we came
 //   chat.on("state", (state, words) => ...)   "connecting", "online", "out"
+//   chat.on("paused", (paused) => ...)   too few nodes run to store messages
 //   chat.on("attached"), ("missed", { gap }), ("people", count, people), ("failed", key, reason)
 //   chat.say("normal", "hello"), chat.say("@bob", "psst")
 //
@@ -12,6 +13,9 @@
 import { connect } from "/hardtack.js";
 
 const urlOf = (place) => `${location.protocol}//${place}/`;
+
+// The store begins its reasons with a word for programs.
+const inWords = (reason) => /^(no_leader|unknown)\b/.test(reason) ? "Too few of the chat's nodes are running." : reason;
 
 export class Chat {
   constructor({ places, token, user }) {
@@ -43,10 +47,11 @@ export class Chat {
       this.last = missed.last;
       this.emit("missed", missed);
     });
-    this.ht.handle("Online", ({ gateways, count, people }) => {
+    this.ht.handle("Online", ({ gateways, count, people, paused }) => {
       this.places = [...new Set([this.place, ...gateways, ...this.places])].slice(0, 64);
       this.ht.urls = this.places.map(urlOf);
       this.emit("people", count, people);
+      this.emit("paused", Boolean(paused));
     });
     this.ht.handle("Kicked", ({ reason }) => this.out(reason));
   }
@@ -133,7 +138,7 @@ export class Chat {
       if (what.sentIn === session) what.sentIn = null;
       if (this.now !== "online" || session !== this.session || !this.outbox.has(what.key)) return;
       what.failed = true;
-      this.emit("failed", what.key, e.reason);
+      this.emit("failed", what.key, inWords(e.reason));
     }
   }
 }
@@ -142,6 +147,6 @@ export class Chat {
 export async function login(user, password) {
   const answer = await fetch("/call/chat-login/Login", { method: "POST", body: JSON.stringify({ user, password }) });
   const body = await answer.json();
-  if (!answer.ok) throw new Error(body.error.reason);
+  if (!answer.ok) throw new Error(inWords(body.error.reason));
   return body.token;
 }
