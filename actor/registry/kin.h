@@ -13,7 +13,7 @@
 #ifndef HTI_ACTOR_REGISTRY_KIN_H
 #define HTI_ACTOR_REGISTRY_KIN_H
 
-#include "actor/registry/groups.h"
+#include "actor/registry/records.h"
 #include "actor/state/kin.h"
 
 /* Returns whether all processes of a node share the name.  Most names of system
@@ -39,9 +39,6 @@ void hti_dir_each(struct hti_directory *dir,
 ht_err
 hti_dir_name_for_kin(struct hti_directory *dir, const char *name, uint64_t pid);
 
-/* Makes a local actor leave all its groups.  Returns whether it was in any. */
-bool hti_dir_leave_groups(struct hti_directory *dir, uint64_t pid);
-
 /* directory.c */
 
 /* Returns the local actor that has the name, or 0. */
@@ -63,12 +60,5 @@ ht_err hti_dir_name_remote(struct hti_directory *dir,
                            const struct hti_announcer *by,
                            const char *name,
                            uint64_t pid);
-
-/* groups.c */
-
-/* Makes an actor of this node join or leave the group that news describes.
- * Fails as ht_group_join() and ht_group_leave() do. */
-ht_err hti_dir_set_member(struct hti_directory *dir,
-                          const struct hti_dir_news *news);
 
 #endif /* HTI_ACTOR_REGISTRY_KIN_H */

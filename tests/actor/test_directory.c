@@ -2,7 +2,8 @@
 /* Names here and on other nodes, and what peers are told. */
 #include <sched.h>
 
-#include "actor/registry/groups.h"
+#include "actor/groups/ends.h"
+#include "actor/groups/groups.h"
 #include "actor/state/state.h"
 #include "tests/actor/recorder.h"
 

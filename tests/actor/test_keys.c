@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The index of keys chooses as a look at every point does, whatever the ids. */
-#include "actor/registry/key_hash.h"
+#include "actor/groups/key_hash.h"
 #include "tests/lib/check.h"
 #include "tests/lib/splitmix.h"
 

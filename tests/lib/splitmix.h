@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* splitmix.h - the hash of actor/registry/key_hash.c, as a peer would compute
+/* splitmix.h - the hash of actor/groups/key_hash.c, as a peer would compute
  * it that wants its ids to collide. */
 #ifndef TESTS_LIB_SPLITMIX_H
 #define TESTS_LIB_SPLITMIX_H

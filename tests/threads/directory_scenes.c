@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* directory_scenes.c - has the scenes of lookups that share the directory's
  * lock while it changes. */
-#include "actor/registry/groups.h"
+#include "actor/groups/groups.h"
 #include "actor/state/state.h"
 #include "tests/threads/scene.h"
 

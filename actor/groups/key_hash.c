@@ -14,7 +14,7 @@
  * ids whose points crowd into one bucket and leave the others empty.  To stay
  * fast even then, a search must not scan a whole crowded bucket, or a run of
  * empty buckets. */
-#include "actor/registry/key_hash.h"
+#include "actor/groups/key_hash.h"
 
 #include <assert.h>
 #include <stdlib.h>

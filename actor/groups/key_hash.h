@@ -8,8 +8,8 @@
  * nodes agree on it.  Changing the arithmetic therefore changes the protocol.
  *
  * Thread: any that holds the lock of the registry (directory.h). */
-#ifndef HTI_ACTOR_REGISTRY_KEY_HASH_H
-#define HTI_ACTOR_REGISTRY_KEY_HASH_H
+#ifndef HTI_ACTOR_GROUPS_KEY_HASH_H
+#define HTI_ACTOR_GROUPS_KEY_HASH_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -32,4 +32,4 @@ bool hti_keys_is_empty(const struct hti_keys *keys);
  * the index must not be empty. */
 void *hti_keys_find(const struct hti_keys *keys, uint64_t key, unsigned probes);
 
-#endif /* HTI_ACTOR_REGISTRY_KEY_HASH_H */
+#endif /* HTI_ACTOR_GROUPS_KEY_HASH_H */

@@ -3,8 +3,8 @@
  * is retried.
  *
  * Thread: any. */
-#ifndef HTI_ACTOR_REGISTRY_ROUTE_H
-#define HTI_ACTOR_REGISTRY_ROUTE_H
+#ifndef HTI_ACTOR_GROUPS_ROUTE_H
+#define HTI_ACTOR_GROUPS_ROUTE_H
 
 #include "actor/runtime.h"
 
@@ -23,4 +23,4 @@ bool hti_group_other(ht_node *node,
                      const struct hti_tried *tried,
                      ht_ref *ret_ref);
 
-#endif /* HTI_ACTOR_REGISTRY_ROUTE_H */
+#endif /* HTI_ACTOR_GROUPS_ROUTE_H */

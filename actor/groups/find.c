@@ -10,12 +10,12 @@
  * - :NAME is the actor NAME on this node.
  * - global:NAME is the holder of a global name.
  * - TYPE/ID means an entity, an actor that is addressed by its type and id. */
-#include "actor/registry/find.h"
+#include "actor/groups/find.h"
 
 #include <string.h>
 
-#include "actor/registry/groups.h"
-#include "actor/registry/guests.h"
+#include "actor/groups/groups.h"
+#include "actor/groups/guests.h"
 #include "base/access/target.h"
 #include "base/data/bytes.h"
 

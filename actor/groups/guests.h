@@ -14,8 +14,8 @@
  *
  * Thread: any that does not hold the directory lock.  In a subprocess, these
  * functions may ask the parent. */
-#ifndef HTI_ACTOR_REGISTRY_GUESTS_H
-#define HTI_ACTOR_REGISTRY_GUESTS_H
+#ifndef HTI_ACTOR_GROUPS_GUESTS_H
+#define HTI_ACTOR_GROUPS_GUESTS_H
 
 #include <string.h>
 
@@ -40,4 +40,4 @@ bool hti_guest_yields(ht_node *node, const char *name, ht_ref holder);
 /* Frees what hti_rt_node_met() has recorded. */
 void hti_dir_forget_met(struct hti_directory *dir);
 
-#endif /* HTI_ACTOR_REGISTRY_GUESTS_H */
+#endif /* HTI_ACTOR_GROUPS_GUESTS_H */

@@ -3,11 +3,10 @@
  * actor that was replaced.
  *
  * Thread: any. */
-#ifndef HTI_ACTOR_REGISTRY_FIND_H
-#define HTI_ACTOR_REGISTRY_FIND_H
+#ifndef HTI_ACTOR_GROUPS_FIND_H
+#define HTI_ACTOR_GROUPS_FIND_H
 
-#include <string.h>
-
+#include "actor/registry/directory.h"
 #include "actor/state/state.h"
 
 /* Returns who gets a message that was refused with HT_ENOPROC by the actor pid,
@@ -16,16 +15,9 @@
  * may take the directory lock. */
 uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name);
 
-/* Returns whether a name contains a slash.  It then addresses an entity, unless
- * an actor has that name. */
-static inline bool hti_has_slash(ht_bytes name)
-{
-    return name.data != NULL && memchr(name.data, '/', name.len) != NULL;
-}
-
 /* Returns the pid of the local actor that receives messages for a name, or 0.
  * *ret_is_entity is set if the name addresses an entity; the receiver is then
  * the actor HT_ENTITIES. */
 uint64_t hti_receiver_of(ht_node *node, ht_bytes name, bool *ret_is_entity);
 
-#endif /* HTI_ACTOR_REGISTRY_FIND_H */
+#endif /* HTI_ACTOR_GROUPS_FIND_H */
