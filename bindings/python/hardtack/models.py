@@ -1,5 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads and makes the models of Pydantic 2.  It does not import Pydantic, so the package does not depend on it."""
+"""Reads and makes the models of Pydantic 2.  It does not import Pydantic, so the package does not depend on it.
+
+A model in a state, a post, an answer or a publication comes back as it was saved.  Neither its validators nor
+model_post_init() run then, and its private attributes get their defaults.  A model with extra="allow" is refused,
+because its further fields would be lost.  A field with exclude=True still reaches clients, and causes a warning.
+
+As an argument, a model is validated, and an invalid one raises BadArguments.  If a Python caller has passed an instance
+of the same model with the same validators, the handler gets the values and the model_fields_set that were sent, so no
+value is converted twice.  Only private attributes come from the second validation.  That does not hold for a dict, a
+restricted node or a gateway's client.
+
+A parameter's constraint, such as PositiveInt, is checked in calls and casts, but not in posts.  It changes no value,
+and its BeforeValidator, PlainValidator and WrapValidator do not run.
+"""
 
 import dataclasses
 import datetime
