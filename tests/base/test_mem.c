@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <malloc.h>
 #include <pthread.h>
 
 #include "base/data/mem.h"
+#include "base/data/mem_cache.h"
 #include "base/data/mem_large.h"
 #include "base/data/mpsc.h"
 #include "base/data/table.h"
@@ -74,6 +76,39 @@ TEST(test_spare_blocks_are_reused_if_they_fit_and_freed_otherwise)
         assert_int_equal(bytes, rows[i].got);
         assert_int_equal(hti_large_spare_bytes(), rows[i].spare);
         hti_large_stop();
+    }
+}
+
+/* Returns the MiB that stay allocated after a burst of 20 MiB in such blocks.
+ */
+static size_t kept_after_burst(size_t size)
+{
+    const struct mallinfo2 before = mallinfo2();
+    size_t count = ((size_t)20 << 20) / size;
+    struct mallinfo2 after;
+    void *blocks[100];
+
+    for (size_t i = 0; i < count; i++) {
+        blocks[i] = hti_alloc(size);
+        assert_non_null(blocks[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        hti_free(blocks[i]);
+    }
+    after = mallinfo2();
+    return (after.uordblks + after.hblkhd - before.uordblks - before.hblkhd) >>
+           20;
+}
+
+TEST(test_large_classes_share_their_extra_room)
+{
+    if (hti_has_memory_checker()) {
+        skip(); /* It must see each block freed, so none is kept. */
+    }
+    for (int round = 0; round < 2; round++) {
+        hti_depots_empty();
+        assert_int_equal(kept_after_burst(250000), 16);
+        assert_int_equal(kept_after_burst(500000), 4);
     }
 }
 
