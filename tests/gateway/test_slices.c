@@ -126,6 +126,20 @@ TEST(test_a_client_that_is_stopped_gets_its_waiting_messages)
     publish_until_between_slices(stop_the_waiting_clients);
 }
 
+static void send_a_waiting_client_away(void)
+{
+    struct gw_conn *conn = TAILQ_FIRST(&loop->dirty);
+
+    conn->told = true;
+    conn->away_ms = ht_now_ms(gate.node);
+    gw_conn_look(conn, conn->away_ms);
+}
+
+TEST(test_a_drain_writes_the_waiting_messages_before_it_closes)
+{
+    publish_until_between_slices(send_a_waiting_client_away);
+}
+
 static void stop_the_loop(void)
 {
     gate.gateway->stopping = true;
