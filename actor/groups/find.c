@@ -78,6 +78,17 @@ static const char *colon_of_short_form(const ht_target *target)
                : NULL;
 }
 
+static size_t count_well(const struct hti_dir_group *group)
+{
+    const struct hti_dir_share *share;
+    size_t count = group->here.count;
+
+    TAILQ_FOREACH (share, &group->shares, of_group) {
+        count += hti_dir_count_well(share);
+    }
+    return count;
+}
+
 /* A holder that has lost the name is still listed while the link to its node is
  * broken, and for a moment after it has given the name up.  Nothing is sent
  * while it cannot be told from its successor. */
@@ -95,8 +106,8 @@ ht_ref hti_dir_find_global(struct hti_directory *dir, const char *name)
     mark = hti_lock_read(&dir->lock);
     group = hti_dir_group_find(dir, &key);
     if (group != NULL &&
-        (group->count == 1 || group->ends[HTI_RANK_FAR] == 1)) {
-        ref = group->refs[0];
+        (hti_dir_group_count(dir, group) == 1 || count_well(group) == 1)) {
+        hti_dir_group_copy(group, &ref, 1);
     }
     hti_unlock_read(&dir->lock, mark);
     return ref;

@@ -27,6 +27,9 @@ void hti_dir_tell_kin(const struct hti_directory *dir,
 void hti_dir_tell_kin_member(struct hti_directory *dir,
                              const struct hti_dir_member *member,
                              bool joined);
+void hti_dir_tell_kin_place(struct hti_directory *dir,
+                            const struct hti_dir_place *place,
+                            bool has);
 void hti_dir_tell_kin_peer(struct hti_directory *dir,
                            const struct hti_dir_peer *peer);
 /* Calls fn for each name and each membership on all nodes. */

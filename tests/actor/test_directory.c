@@ -330,10 +330,10 @@ TEST(test_a_node_takes_its_names_with_it)
     CHECK_OK(hti_rt_name_remote(node, &node_a, "y", 501));
     CHECK_OK(hti_rt_name_remote(node, &node_b, "x", 502));
     CHECK_OK(by_peers(true, "s", "g", &member, 1, false));
-    hti_directory_node_down(node->directory, PEER);
+    hti_rt_node_down(node, PEER, HT_ENODEDOWN);
     CHECK(finds("x", PEER + 1, 502));
     CHECK(finds("y", 0, 0));
-    hti_directory_node_down(node->directory, PEER + 1);
+    hti_rt_node_down(node, PEER + 1, HT_ENODEDOWN);
     CHECK(finds("x", 0, 0));
 }
 

@@ -43,7 +43,6 @@ struct gw_reach {
 
 /* ---- the targets that the rules name or match --------------------------- */
 
-/* A lock of the node may be held, so this function must not use the node. */
 static void add(struct gw_reach *r, const char *target, bool any_id)
 {
     struct gw_reached *entries;
@@ -93,7 +92,7 @@ static bool has_stem(const struct stems *stems, const char *text, bool of_node)
     return false;
 }
 
-static void add_name(const char *node_name, const char *name, void *arg)
+static bool add_name(const char *node_name, const char *name, void *arg)
 {
     struct stems *stems = arg;
     bool is_type = hti_begins(name, HT_ENTITY_HOST);
@@ -116,24 +115,19 @@ static void add_name(const char *node_name, const char *name, void *arg)
             add(stems->reach, text, false);
         }
     }
+    return stems->reach->count < GW_REACH_MAX;
 }
 
-static void add_group(const char *scope,
-                      const char *group,
-                      const ht_ref *refs,
-                      size_t count,
-                      void *arg)
+static bool add_group(const char *group, void *arg)
 {
     struct stems *stems = arg;
     char text[GW_TO_MAX + 1];
 
-    (void)refs;
-    if (count > 0 && strcmp(scope, HT_SCOPE_DEFAULT) == 0) {
-        snprintf(text, sizeof(text), "group:%s", group);
-        if (has_stem(stems, text, false)) {
-            add(stems->reach, text, false);
-        }
+    snprintf(text, sizeof(text), "group:%s", group);
+    if (has_stem(stems, text, false)) {
+        add(stems->reach, text, false);
     }
+    return stems->reach->count < GW_REACH_MAX;
 }
 
 static void add_rule(struct stems *stems, const char *pattern)
@@ -193,8 +187,10 @@ static void add_targets_of_rules(struct gw_reach *r)
     gw_rules_unref(rules);
     r->starved |= stems.texts.failed;
     if (stems.texts.len > 0) {
-        ht_name_each(node, add_name, &stems);
-        ht_group_each(node, add_group, &stems);
+        if (ht_name_scan(node, add_name, &stems) != HT_OK) {
+            r->starved = true;
+        }
+        ht_group_scan(node, NULL, add_group, &stems);
     }
     hti_bytes_fini(&stems.texts);
 }
