@@ -107,6 +107,38 @@ TEST(test_a_scan_ends_when_its_names_are_gone)
     CHECK(calls > 0 && calls < NAMES);
 }
 
+/* Each local name makes way for a new one. */
+static bool rename_or_count(const char *node_name, const char *name, void *arg)
+{
+    static unsigned made;
+    char next[16];
+
+    if (strcmp(node_name, "n@host") == 0) {
+        ++*(unsigned *)arg;
+        return true;
+    }
+    snprintf(next, sizeof next, "new%u", made++);
+    CHECK_OK(ht_unregister(node, name));
+    CHECK_OK(ht_register(node, next, actors[0]));
+    return true;
+}
+
+TEST(test_new_local_names_do_not_keep_a_scan_from_the_remote_ones)
+{
+    ht_ref a = spawn();
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < NAMES; i++) {
+        char name[16];
+
+        snprintf(name, sizeof name, "old%u", i);
+        CHECK_OK(ht_register(node, name, a));
+    }
+    set_name(1, true);
+    CHECK_OK(ht_name_scan(node, rename_or_count, &count));
+    assert_int_equal(count, 1);
+}
+
 static bool note_and_leave(const char *group, void *member)
 {
     note(heard, "%s ", group);
