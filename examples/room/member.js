@@ -10,18 +10,22 @@ export async function stay(ht, show) {
   let people = new Set();
   while (ht.status.state !== "closed") {
     let hasJoined = false;
+    let isShowing = false;
     try {
       for await (const event of ht.stream("room", "Join")) {
         hasJoined = true;
         if (event.kind === "present") people = new Set(event.users);
         if (event.kind === "joined") people.add(event.users[0]);
         if (event.kind === "left") people.delete(event.users[0]);
+        isShowing = true;
         show(people, event);
+        isShowing = false;
       }
     } catch (error) {
-      // An error without such a code comes from show().  After the other errors of Hardtack, the tab joins again.
-      const code = String(/** @type {{ code?: string }} */ (error).code);
-      if (code === "HT_EDENIED" || (code === "HT_EAUTH" && !hasJoined) || !code.startsWith("HT_")) throw error;
+      if (isShowing) throw error;
+      // After any other error than these, the tab joins again.
+      const { code } = /** @type {{ code?: string }} */ (error);
+      if (code === "HT_EDENIED" || (code === "HT_EAUTH" && !hasJoined)) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, 500 + 500 * Math.random()));
   }
