@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Erlang's rows of the benchmarks run, and their receivers get all messages.  How fast they are does not matter here.
+"""Erlang's rows of the benchmarks and those of WebSockets run, and their receivers get all messages.  How fast they are does not matter here.
 
 The leads that the README publishes are computed correctly.
 """
@@ -24,6 +24,15 @@ def prints_rows(command, rows, contestants, scene):
     contains(done.out, "# Erlang/OTP ")
     whole = [line for line in done.out.splitlines() if all(re.search(rf" {who} \d", line) for who in contestants.split())]
     equal(len(whole), rows, f"the number of whole rows in\n{done.out}")
+
+
+@scenario
+def rows_of_websockets(scene):
+    """The clients fail if a message is lost, doubled or out of order."""
+    done = run(sys.executable, "-B", ROOT / "bench/run-websocket", "--alone", "--clients", "100", "--rounds", "1", "--build", scene.build, limit_s=600)
+    equal(done.code, 0, f"the status after\n{done.out}{done.err}")
+    equal(re.findall(r"^WebSocket, (.*?) +cpu_us +hardtack \d", done.out, re.MULTILINE),
+          ["one room", "rooms of 10", "burst of 64", "calls", "calls of 1 KiB"], done.out)
 
 
 @scenario
