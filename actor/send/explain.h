@@ -9,12 +9,21 @@
 
 #include "actor/state/miss.h"
 #include "base/os/error_message.h"
+#include "base/report/log.h"
 
 /* Writes "METHOD of TARGET on NODE: ERROR: CAUSE" as printable UTF-8, and
  * returns ret_text.  If node is NULL, it says only what the miss has. */
 const char *hti_explain(ht_node *node,
                         const struct hti_miss *miss,
                         char ret_text[HTI_ERROR_MESSAGE_BYTES]);
+/* Works like hti_explain(), for a caller that explains each failure before it
+ * knows whether anybody asks.  The search for a similar name takes longer with
+ * each peer, so only a few misses in a second get one.  `searches` counts
+ * those, and begins as zero. */
+const char *hti_explain_in_advance(ht_node *node,
+                                   const struct hti_miss *miss,
+                                   struct hti_log_limit *searches,
+                                   char ret_text[HTI_ERROR_MESSAGE_BYTES]);
 /* Logs the miss of a forward if that has found no actor.  The caller gets only
  * the error, and would blame the actor that has forwarded. */
 void hti_log_lost_forward(ht_node *node, const struct hti_miss *miss);
