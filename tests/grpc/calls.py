@@ -119,6 +119,7 @@ def deadlines_and_cancels_reach_the_actor(scene):
 def a_call_without_a_deadline_is_limited(scene):
     node = start(scene, call_timeout="50ms")
     fails(Code.DEADLINE_EXCEEDED, "", Client(node).call, "Probe.Hold", timeout=None)
+    node.logged("within call_timeout: the call may have run")
     node.stop()
 
 

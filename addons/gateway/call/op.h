@@ -87,9 +87,12 @@ void gw_op_free(struct gw_op *op); /* any thread, unless it is a stream */
 void gw_op_leave(struct gw_op *op);
 /* Answers an op with an error, and counts that. */
 void gw_op_fail(struct gw_op *op, ht_err err, const char *reason);
-/* Logs ht_explain() for a call or cast that has just failed without a reason.
- */
-void gw_op_log_failure(const struct gw_op *op, ht_err err, const char *reason);
+/* Logs a call or cast that has just failed without a reason.  If text is NULL,
+ * the line has that of ht_explain(). */
+void gw_op_log_failure(const struct gw_op *op,
+                       ht_err err,
+                       const char *reason,
+                       const char *text);
 /* Answers and frees an op that is not a plain call in progress. */
 void gw_op_end(struct gw_op *op, ht_err err, const char *reason);
 /* Ends the op with this msg_id, unless it is a stream, and answers it with
