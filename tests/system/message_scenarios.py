@@ -120,5 +120,7 @@ def a_declaration_changes_nothing_that_is_stored(scene):
     equal(json.loads(request(node, "/call/box/two/Keep?json=canonical&timeout_ms=30000", body="{}")[1]), SPELLED)
     # An import knows only the types of the stored form.
     line = json.dumps({"id": "three", "state": SPELLED}).encode()
-    contains(node.run("entities", "import", "box", stdin=line, code=1).err, 'an Any must be given as "type_url"')
+    refusal = node.run("entities", "import", "box", stdin=line, code=1).err
+    contains(refusal, 'an Any must be given as "type_url"')
+    equal("declared" in refusal, False, refusal)
     node.stop()
