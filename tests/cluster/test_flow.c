@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Full mailboxes, and what their senders on another node get to know. */
 #include <hardtack/metrics.h>
+#include <hardtack/wait.h>
 
 #include "cluster/link/link.h"
 #include "cluster/route/route.h"
@@ -44,14 +45,15 @@ static ht_err count_own(ht_actor *self, const ht_msg *msg, ht_call call)
     return count_in(ht_state(self), msg);
 }
 
-static void start(const struct pipe_opts *a_opts)
+static void start_both(const struct pipe_opts *a_opts,
+                       const struct pipe_opts *b_opts)
 {
     static const ht_behavior behavior = {.handle = count};
     ht_ref ref;
 
     w = pipe_new(7);
     a = pipe_start(w, "a", a_opts);
-    b = pipe_start(w, "b", NULL);
+    b = pipe_start(w, "b", b_opts);
     memset(&pa, 0, sizeof pa);
     memset(&pb, 0, sizeof pb);
     memset(&counter, 0, sizeof counter);
@@ -66,6 +68,11 @@ static void start(const struct pipe_opts *a_opts)
     to_b = ht_find(a->node, "pb");
     to_counter = ht_find(a->node, "counter");
     CHECK(to_b.pid == pb.ref.pid && to_counter.pid == ref.pid);
+}
+
+static void start(const struct pipe_opts *a_opts)
+{
+    start_both(a_opts, NULL);
 }
 
 static ht_err cast_one(size_t len)
@@ -226,6 +233,94 @@ TEST(test_nothing_is_lost_for_many_full_mailboxes)
     CHECK(pb.casts == SLOW && pa.replies == 1 && pa.reply_err == HT_OK);
     CHECK(hti_outbox_cast_limit(TAILQ_FIRST(&a->cluster->links)->outbox) ==
           OUTBOX);
+    pipe_free(w);
+}
+
+enum { CROWD = 16 };
+
+/* Spawns a crowd of actors on a, and lets each handle one message. */
+static void run_crowd(const ht_behavior *behavior)
+{
+    for (unsigned i = 0; i < CROWD; i++) {
+        ht_ref ref;
+
+        CHECK_OK(ht_spawn(a->node,
+                          &(ht_actor_spec){.behavior = behavior, .waits = true},
+                          &ref));
+        CHECK_OK(ht_cast(a->node, ref, "", NULL, 0));
+    }
+    pipe_settle(w);
+}
+
+static ht_err pour(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    while (cast_one(2000) == HT_OK) {
+    }
+    return HT_OK;
+}
+
+static ht_err get_stuck(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_hold(self, true);
+}
+
+/* What a crowd borrows must fit among the casts that are set aside.  Otherwise
+ * it is sent, and b soon stops reading the link. */
+TEST(test_a_crowd_and_stuck_actors_do_not_block_the_link)
+{
+    enum { STUCK = 24 };
+    static const ht_behavior stuck = {.init = get_stuck, .handle = count};
+    static const ht_behavior caster = {.handle = pour};
+    const struct pipe_opts small = {.outbox_bytes_max = 400000};
+
+    start_both(&small, &small);
+    for (unsigned i = 0; i < STUCK; i++) {
+        ht_ref ref;
+
+        CHECK_OK(ht_spawn(
+            b->node,
+            &(ht_actor_spec){.behavior = &stuck, .mailbox_messages_max = 1},
+            &ref));
+        to_counter.pid = ref.pid;
+        pipe_stall(b, a, true);
+        cast_many(2);
+        pipe_settle(w);
+        pipe_stall(a, b, true);
+        run_crowd(&caster);
+        hear();
+        pipe_run(w, 1000);
+        CHECK_OK(probe_call(a, &pa, to_b, "echo", "", HT_INFINITE));
+        pipe_settle(w);
+        assert_int_equal(pa.replies, i + 1);
+        CHECK_OK(pa.reply_err);
+    }
+    pipe_free(w);
+}
+
+static ht_err cast_and_wait(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    static const char data[10000];
+
+    (void)self, (void)msg, (void)call;
+    while (ht_cast_wait(a->node, &(ht_dest){.ref = to_b}, "", data,
+                        sizeof data) == HT_OK) {
+    }
+    return HT_OK;
+}
+
+/* They wait until the outbox is half empty, and so for all that they have
+ * borrowed too.  On a slow line that would exceed their timeout. */
+TEST(test_a_crowd_that_waits_for_room_borrows_little)
+{
+    static const ht_behavior caster = {.handle = cast_and_wait};
+    const uint64_t outbox = UINT64_C(8) << 20;
+
+    start(NULL);
+    pipe_stall(a, b, true);
+    run_crowd(&caster);
+    assert_in_range(link_of(a).outbox_bytes, outbox, outbox + outbox / 4);
     pipe_free(w);
 }
 
