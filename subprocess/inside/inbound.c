@@ -132,7 +132,10 @@ static void on_peer(ht_node *node, const struct hti_record *r)
     if ((r->flags & HTI_PEER_LEAVING) != 0) {
         hti_rt_node_leaves(node, r->to.node);
     }
-    hti_rt_node_reach(node, r->to.node, (enum hti_reach)r->code);
+    hti_rt_node_reach(node, r->to.node,
+                      (r->flags & HTI_PEER_DOWN) != 0
+                          ? HTI_REACH_DOWN
+                          : (enum hti_reach)r->code);
 }
 
 /* The parent has applied the limits of each peer, and reports a member once. */

@@ -169,6 +169,7 @@ enum hti_record_kind {
 #define HTI_PEER_LEAVING 16u
 #define HTI_PEER_ERLANG  32u
 #define HTI_PEER_HIDDEN  64u
+#define HTI_PEER_DOWN    128u /* its names and members are being removed */
 
 struct hti_record {
     uint16_t kind, flags;
