@@ -324,6 +324,46 @@ TEST(test_a_crowd_that_waits_for_room_borrows_little)
     pipe_free(w);
 }
 
+static ht_err cast_within_a_second(ht_actor *self, void *result)
+{
+    static const char data[10000];
+
+    (void)self;
+    while (ht_cast(a->node, to_b, "", data, sizeof data) == HT_OK) {
+    }
+    *(ht_err *)result =
+        ht_cast_wait(a->node, &(ht_dest){.ref = to_b, .timeout_ms = 1000}, "",
+                     data, sizeof data);
+    return HT_OK;
+}
+
+/* The outbox is far from half empty, so nothing wakes the sender. */
+TEST(test_a_wait_on_a_slow_line_times_out_only_without_room)
+{
+    static const ht_behavior caster = {.init = cast_within_a_second};
+
+    for (size_t carried = 0; carried <= 2 << 20; carried += 2 << 20) {
+        ht_err result = HT_EBUSY;
+
+        start(NULL);
+        pipe_stall(a, b, true);
+        CHECK_OK(ht_spawn(a->node,
+                          &(ht_actor_spec){.behavior = &caster,
+                                           .arg = &result,
+                                           .waits = true},
+                          NULL));
+        pipe_settle(w);
+        for (size_t len = 0; len < carried; pipe_settle(w)) {
+            len += pipe_trickle(a, b, carried - len);
+        }
+        pipe_run(w, 900);
+        CHECK_ERR(result, HT_EBUSY);
+        pipe_run(w, 200);
+        CHECK_ERR(result, carried != 0 ? HT_OK : HT_ETIMEDOUT);
+        pipe_free(w);
+    }
+}
+
 /* Keeps a call.  A cast makes it send numbers, and then the answer. */
 static ht_err answer_late(ht_actor *self, const ht_msg *msg, ht_call call)
 {
