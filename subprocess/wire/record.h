@@ -23,14 +23,16 @@
  * changes if the two could then misunderstand each other. */
 #define HTI_RECORDS_VERSION 1
 /* This number grows when a release understands more.  Release 0.3.0 sends 0,
- * 0.4.0 sends 1, 0.5.0 sends 2, and 0.6.0 sends 3. */
-#define HTI_RECORDS_LEVEL 4
+ * 0.4.0 sends 1, 0.5.0 sends 2, 0.6.0 sends 3, and 0.7.0 and 0.8.0 send 4. */
+#define HTI_RECORDS_LEVEL 5
 /* From this level on, a process knows ht_send_vouched(). */
 #define HTI_LEVEL_OF_VOUCHING 2
 /* From this level on, a parent knows HTI_RECORD_WANT_LINKS. */
 #define HTI_LEVEL_OF_WANT_LINKS 3
 /* From this level on, a parent knows HTI_AS_PAUSED. */
 #define HTI_LEVEL_OF_FANOUT 4
+/* From this level on, a process knows HTI_PEER_DOWN. */
+#define HTI_LEVEL_OF_PEER_DOWN 5
 
 /* The longest part of a record, which is also the longest message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)
