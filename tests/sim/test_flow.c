@@ -327,7 +327,10 @@ static bool run_streams(uint64_t seed)
             from->node,
             &(ht_actor_spec){.behavior = &source, .arg = &streams[i]}, NULL));
         sim_run(sim, sim_below(sim, 300));
-        if (i == count / 2) {
+        /* No simulated write fails, so a node that has stopped reading would
+         * not notice the cut. */
+        if (i == count / 2 &&
+            !hti_peer_find(to->cluster, from->name)->slot->link->is_unread) {
             sim_cut(sim);
         }
     }
