@@ -27,6 +27,7 @@ static bool grow(struct hti_dir_row *row)
     }
     members = (struct hti_dir_member **)(void *)(refs + cap);
     if (row->cap > 0) {
+        /* cppcheck-suppress pointerSize ; the old members follow the refs */
         memcpy((void *)members, refs + row->cap, row->count * sizeof(void *));
     } else {
         refs[0] = row->only->key.ref;
