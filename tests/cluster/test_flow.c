@@ -364,6 +364,27 @@ TEST(test_a_wait_on_a_slow_line_times_out_only_without_room)
     }
 }
 
+/* Python and the parent of a subprocess wait for room by trying again.  They
+ * must go on at the pace of the line, also while the borrowed frames leave. */
+TEST(test_a_sender_that_has_borrowed_goes_on_as_the_line_carries)
+{
+    static const char data[10000];
+    const size_t outbox = 8 << 20, step = outbox / 16;
+
+    start(NULL);
+    pipe_stall(a, b, true);
+    for (size_t carried = 0; carried < 2 * outbox; carried += step) {
+        CHECK_OK(ht_cast(a->node, to_b, "", data, sizeof data));
+        while (ht_cast(a->node, to_b, "", data, sizeof data) == HT_OK) {
+        }
+        CHECK(link_of(a).outbox_bytes < outbox + outbox / 7);
+        for (size_t len = 0; len < step; pipe_settle(w)) {
+            len += pipe_trickle(a, b, step - len);
+        }
+    }
+    pipe_free(w);
+}
+
 /* Keeps a call.  A cast makes it send numbers, and then the answer. */
 static ht_err answer_late(ht_actor *self, const ht_msg *msg, ht_call call)
 {
