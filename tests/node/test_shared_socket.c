@@ -166,6 +166,20 @@ static unsigned find_rings(struct hti_ring **ret_rings)
     return count;
 }
 
+/* Writes through a second mapping of the same memory, because a node unmaps its
+ * own as soon as it sees the first wrong position. */
+static void damage_rings(struct hti_ring *of_node)
+{
+    size_t size = 2 * sizeof(*of_node);
+    struct hti_ring *rings = mremap(of_node, 0, size, MREMAP_MAYMOVE);
+
+    CHECK(rings != MAP_FAILED);
+    rings[0].writer.position += 2 * HTI_RING_BYTES;
+    rings[1].writer.position += 2 * HTI_RING_BYTES;
+    rings[1].reader.position += 2 * HTI_RING_BYTES;
+    CHECK(munmap(rings, size) == 0);
+}
+
 static void link_two_nodes(ht_encryption encryption, bool refuses, bool damage)
 {
     char dir[] = "/tmp/ht-ring-XXXXXX", address[64];
@@ -196,9 +210,7 @@ static void link_two_nodes(ht_encryption encryption, bool refuses, bool damage)
     CHECK((rings[0].writer.position > large) == !refuses);
     if (damage) {
         /* The link resumes on a new connection, so the call still succeeds. */
-        rings[0].writer.position += 2 * HTI_RING_BYTES;
-        rings[1].writer.position += 2 * HTI_RING_BYTES;
-        rings[1].reader.position += 2 * HTI_RING_BYTES;
+        damage_rings(rings);
         check_echo(a, "b@localhost", bytes, large);
     }
     ht_node_free(a);
