@@ -88,6 +88,9 @@ class ProgramTest(Test):
         skips = [" ".join(text.split()) for found in SKIP.findall(log) for text in found if text]
         if status not in (0, 77) or "[  FAILED  ]" in log:
             how = f"has died of {signal.Signals(-status).name}" if status < 0 else f"has ended with the status {status}"
+            # The summary of a run shows only the first line of each failure, and a race may not come again.
+            if finding := re.search(r"^SUMMARY: (\w+Sanitizer: .*)", log, re.MULTILINE):
+                how += f" ({finding[1]})"
             debugger = "".join(f"\nTo debug it: HT_TEST={name} gdb {program.command[0]}" for name in [program.env.get("HT_TEST")] if name)
             raise Failed(f"{Path(program.command[0]).name} {how}{debugger}")
         if status == 0 and "HT_TEST" in program.env and f"[ RUN      ] {self.name}\n" not in log:

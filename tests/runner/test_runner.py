@@ -111,6 +111,19 @@ def test_each_test_in_c_has_its_own_result(planted):
     assert planted.run(f"{source}::test_passes") == (0, "1 passed, 0 failed")
 
 
+def test_a_failure_names_what_a_sanitizer_has_found(planted):
+    source = planted.program("""
+        TEST(test_races)
+        {
+            fputs("SUMMARY: ThreadSanitizer: data race ring.c:7 in copy\\n", stderr);
+            exit(66);
+        }
+    """)
+    assert planted.run(source) == (1, "0 passed, 1 failed")
+    (failure,) = planted.xml("failure")
+    assert failure.get("message").splitlines()[0].endswith("status 66 (ThreadSanitizer: data race ring.c:7 in copy)")
+
+
 def test_a_test_in_c_that_a_macro_hides_is_noticed(planted):
     source = planted.program("""
         #define HIDDEN(name) TEST(name)
