@@ -166,17 +166,28 @@ static unsigned find_rings(struct hti_ring **ret_rings)
     return count;
 }
 
-/* Writes through a second mapping of the same memory, because a node unmaps its
- * own as soon as it sees the first wrong position. */
-static void damage_rings(struct hti_ring *of_node)
+/* Damages the positions until the link has resumed, and demands that a call
+ * succeeds each time.  One round may not be enough, since a node can overwrite
+ * its position before the other node reads it.  The writes go through a second
+ * mapping, because a node unmaps its own as soon as it sees the damage. */
+static void call_through_damage(ht_node *a,
+                                struct hti_ring *of_node,
+                                struct log *log,
+                                const char *bytes,
+                                size_t len)
 {
     size_t size = 2 * sizeof(*of_node);
     struct hti_ring *rings = mremap(of_node, 0, size, MREMAP_MAYMOVE);
 
     CHECK(rings != MAP_FAILED);
-    rings[0].writer.position += 2 * HTI_RING_BYTES;
-    rings[1].writer.position += 2 * HTI_RING_BYTES;
-    rings[1].reader.position += 2 * HTI_RING_BYTES;
+    CHECK(!log_has(log, "HT-NODE-RESUMED"));
+    for (unsigned round = 0; !log_has(log, "HT-NODE-RESUMED"); round++) {
+        CHECK(round < 100);
+        rings[0].writer.position += 2 * HTI_RING_BYTES;
+        rings[1].writer.position += 2 * HTI_RING_BYTES;
+        rings[1].reader.position += 2 * HTI_RING_BYTES;
+        check_echo(a, "b@localhost", bytes, len);
+    }
     CHECK(munmap(rings, size) == 0);
 }
 
@@ -209,9 +220,7 @@ static void link_two_nodes(ht_encryption encryption, bool refuses, bool damage)
     assert_int_equal(find_rings(&rings), refuses ? 1 : 2);
     CHECK((rings[0].writer.position > large) == !refuses);
     if (damage) {
-        /* The link resumes on a new connection, so the call still succeeds. */
-        damage_rings(rings);
-        check_echo(a, "b@localhost", bytes, large);
+        call_through_damage(a, rings, &log, bytes, large);
     }
     ht_node_free(a);
     ht_node_free(b);
