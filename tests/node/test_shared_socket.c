@@ -207,6 +207,9 @@ static void link_two_nodes(ht_encryption encryption, bool refuses, bool damage)
     snprintf(address, sizeof(address), "unix:%s/b", dir);
     ca.port = cb.port = 0;
     ca.no_shared_memory = refuses;
+    /* Otherwise a stall of the machine could also break and resume the link. */
+    ca.heartbeat_ms = cb.heartbeat_ms = PATIENCE_MS;
+    ca.silence_ms = cb.silence_ms = 4 * PATIENCE_MS;
     cb.listeners = &(ht_listener_config){.address = address};
     cb.listeners_count = 1;
     b = node_start(&cb);
