@@ -69,9 +69,12 @@ agree(const struct gw_conn *c, struct agreed *agreed, const char **ret_why)
         return 426;
     }
     if (key == NULL || !gw_ws_accept(key, agreed->accept) ||
-        !gw_http_header_has(h, "Connection", "Upgrade") ||
-        (h->parser.http_major == 1 && h->parser.http_minor == 0)) {
+        !gw_http_header_has(h, "Connection", "Upgrade")) {
         *ret_why = "not a WebSocket handshake";
+        return 400;
+    }
+    if (h->parser.http_minor == 0) {
+        *ret_why = "not a WebSocket handshake: a proxy must use HTTP/1.1";
         return 400;
     }
     if (!choose_protocol(h, agreed)) {
@@ -112,6 +115,7 @@ void gw_upgrade(struct gw_conn *c)
     struct gw_ws *ws;
 
     if (status != 0) {
+        gw_client_log_refusal(c->client, why);
         gw_api_error(c, status,
                      status == 426 ? "Sec-WebSocket-Version: 13\r\n" : "",
                      HT_EPROTO, why);
