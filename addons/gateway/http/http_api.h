@@ -11,7 +11,8 @@
  *   GET  /healthz, /readyz       report the node's health and readiness
  *   GET  /metrics                returns the node's metrics
  *   GET  /openapi.json           describes the calls that the client may make
- *   GET  any other path          returns a page added by ht_gateway_page()
+ *   GET  any other path          returns a page (pages.h); for a web app, it
+ *                                also upgrades the connection
  *
  * A request from a web page of another origin is answered only if the gateway's
  * configuration allows that origin.
