@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Wakes of loops and connections, in orders that real threads seldom have. */
+#include <sys/syscall.h>
+#include <sys/timerfd.h>
+
 #include "cluster/state/state.h"
 #include "node/net/conn_internal.h"
 #include "tests/node/fixture.h"
@@ -72,6 +75,46 @@ TEST(test_a_loop_does_the_work_that_its_polling_has_queued)
     hti_loop_post(loop, &task);
     WAIT_FOR(was_read && hti_loop_sleeps(loop));
     CHECK(has_worked);
+    ht_node_free(node);
+    log_fini(&lines);
+}
+
+enum { TIMERS = 2000 };
+static atomic_uint timer_sets, timers_fired;
+
+/* The library is linked statically, so it calls this in place of libc's. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+int timerfd_settime(int fd,
+                    int flags,
+                    const struct itimerspec *value,
+                    struct itimerspec *ret_old)
+{
+    timer_sets++;
+    return (int)syscall(SYS_timerfd_settime, fd, flags, value, ret_old);
+}
+
+static ht_err start_due_timer(ht_actor *self, void *arg)
+{
+    return ht_timer_start(self, 0, 0, arg, NULL);
+}
+
+static ht_err start_next_timer(ht_actor *self, const ht_event *event)
+{
+    (void)event;
+    return ++timers_fired < TIMERS ? start_due_timer(self, NULL) : HT_OK;
+}
+
+TEST(test_a_timer_that_is_due_does_not_set_the_kernels_timer)
+{
+    static const ht_behavior ticking = {.init = start_due_timer,
+                                        .on_event = start_next_timer};
+    ht_config config = node_config("alone", HT_ENCRYPT_NONE, &lines);
+    ht_node *node = node_start(&config);
+
+    timer_sets = 0;
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &ticking}, NULL));
+    WAIT_FOR(timers_fired == TIMERS);
+    assert_in_range(timer_sets, 0, TIMERS / 4);
     ht_node_free(node);
     log_fini(&lines);
 }
