@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Wakes of loops and connections, in orders that real threads seldom have. */
+#include <sched.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 
@@ -82,12 +83,13 @@ TEST(test_a_loop_does_the_work_that_its_polling_has_queued)
 enum { TIMERS = 2000 };
 static atomic_uint timer_sets, timers_fired;
 
-/* The library is linked statically, so it calls this in place of libc's. */
+/* The library calls this function, and sched_yield() below, in place of libc's.
+ */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
-int timerfd_settime(int fd,
-                    int flags,
-                    const struct itimerspec *value,
-                    struct itimerspec *ret_old)
+HT_API int timerfd_settime(int fd,
+                           int flags,
+                           const struct itimerspec *value,
+                           struct itimerspec *ret_old)
 {
     timer_sets++;
     return (int)syscall(SYS_timerfd_settime, fd, flags, value, ret_old);
@@ -117,6 +119,75 @@ TEST(test_a_timer_that_is_due_does_not_set_the_kernels_timer)
     assert_in_range(timer_sets, 0, TIMERS / 4);
     ht_node_free(node);
     log_fini(&lines);
+}
+
+static _Thread_local unsigned yields;
+
+HT_API int sched_yield(void)
+{
+    yields++;
+    return (int)syscall(SYS_sched_yield);
+}
+
+static ht_err answer_timer(ht_actor *self, const ht_event *event)
+{
+    return ht_reply_ok(self, (ht_call){(uintptr_t)event->u.timer.arg}, NULL, 0);
+}
+
+static ht_err answer_later(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    return ht_timer_start(self, 2, 0, (void *)(uintptr_t)call.id, NULL);
+}
+
+struct series {
+    uint32_t spin_us;
+    int policy;
+    unsigned yields;
+};
+
+static void *make_calls(void *arg)
+{
+    static const ht_behavior slow = {.handle = answer_later,
+                                     .on_event = answer_timer};
+    ht_config config = node_config("alone", HT_ENCRYPT_NONE, &lines);
+    struct series *series = arg;
+    ht_dest to = {.timeout_ms = PATIENCE_MS};
+    ht_reply reply;
+    ht_node *node;
+
+    config.spin_us = series->spin_us;
+    node = node_start(&config);
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &slow}, &to.ref));
+    CHECK(pthread_setschedparam(pthread_self(), series->policy,
+                                &(struct sched_param){0}) == 0);
+    yields = 0;
+    for (unsigned i = 0; i < 20; i++) {
+        CHECK_OK(ht_ask_wait(node, &to, "Get", NULL, 0, &reply));
+        ht_reply_fini(&reply);
+    }
+    series->yields = yields;
+    ht_node_free(node);
+    return NULL;
+}
+
+static unsigned yields_of_a_series(uint32_t spin_us, int policy)
+{
+    struct series series = {spin_us, policy, 0};
+    pthread_t thread;
+
+    CHECK(pthread_create(&thread, NULL, make_calls, &series) == 0);
+    CHECK(pthread_join(thread, NULL) == 0);
+    log_fini(&lines);
+    return series.yields;
+}
+
+/* SCHED_BATCH stands for the real-time policies, which need a privilege. */
+TEST(test_only_an_ordinary_thread_polls_for_its_answers)
+{
+    CHECK(yields_of_a_series(100000, SCHED_OTHER) > 0);
+    assert_int_equal(yields_of_a_series(100000, SCHED_BATCH), 0);
+    assert_int_equal(yields_of_a_series(HT_INFINITE, SCHED_OTHER), 0);
 }
 
 CHECK_MAIN(NULL, NULL)
