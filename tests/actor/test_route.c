@@ -238,4 +238,28 @@ TEST(test_turns_follow_zones_and_broken_links)
     host_free(&host);
 }
 
+TEST(test_a_burst_of_turns_visits_the_nodes_evenly)
+{
+    enum { BUSY_NODES = 4, BURST = 40 };
+
+    host_new(&host);
+    for (unsigned pid = 1; pid <= 120; pid++) {
+        for (unsigned n = 1; n <= BUSY_NODES; n++) {
+            far[n].away = false;
+            tell("g", n, pid, true);
+        }
+        for (unsigned burst = 0; burst < 5; burst++) {
+            unsigned jobs[BUSY_NODES] = {0};
+
+            for (unsigned i = 0; i < BURST; i++) {
+                jobs[choose("g", (ht_route){0}).node - 2]++;
+            }
+            for (unsigned n = 0; n < BUSY_NODES; n++) {
+                assert_in_range(jobs[n], 4, 16);
+            }
+        }
+    }
+    host_free(&host);
+}
+
 CHECK_MAIN(NULL, NULL)
