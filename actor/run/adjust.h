@@ -43,6 +43,13 @@ static inline void hti_actor_inherit_load(ht_actor *self, uint64_t load)
     self->load += load;
 }
 
+/* Says whether the running letter does the work of a message, so that the calls
+ * that it begins are errands (actor/call/errand.h). */
+static inline void hti_actor_follow_up(ht_actor *self, bool does)
+{
+    self->follows_up = does;
+}
+
 /* Makes the actor refuse new messages as in a drain, if it still has this pid.
  * Unlike hti_actor_control(), this does not wake it.  Any thread may call it.
  */

@@ -56,6 +56,7 @@ class Watch(MethodType):
     def _ready(self) -> None:
         self.disarm()
         self._call = Call(self._runner, 0, self, b"", INFINITE, None)
+        self._call.is_message = False
         self._runner.enqueue(self._call)
 
     def invoke(self, handler: object, data: bytes, is_post: bool = False, is_vouched: bool = False) -> Any:
