@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_json_text.c - typed/json/json_text.h gives the values, errors and output
- * that jansson gives.
+/* fuzz_json_text.c - typed/json/json_text.h gives the values and the output
+ * that jansson gives, and refuses the same texts.
  *
  * Input: a JSON text.  It is also written as the bytes of a string.
  */

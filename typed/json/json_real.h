@@ -15,18 +15,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Returns a new value, or NULL without memory.  JSON has no numbers that are
- * not finite, so those become the strings of protobuf's mapping, such as "NaN".
- */
+/* JSON has no numbers that are not finite.  This returns the string of
+ * protobuf's mapping for such a number. */
+static inline const char *hti_json_nonfinite(double number)
+{
+    return isnan(number) ? "NaN" : number > 0 ? "Infinity" : "-Infinity";
+}
+
+/* Returns a new number or such a string, or NULL without memory. */
 static inline json_t *hti_json_real(double number)
 {
-    if (isnan(number)) {
-        return json_string("NaN");
-    }
-    if (isinf(number)) {
-        return json_string(number > 0 ? "Infinity" : "-Infinity");
-    }
-    return json_real(number);
+    return isfinite(number) ? json_real(number)
+                            : json_string(hti_json_nonfinite(number));
 }
 
 /* Returns the double that the shortest decimal form of a float stands for, such

@@ -11,7 +11,8 @@
 
 #include <hardtack.h>
 #include <hardtack/client.pb-c.h>
-#include <jansson.h>
+
+#include "typed/json/json_value.h"
 
 /* Works as ht_message_json(). */
 HT_MUSTUSE ht_err hti_publication_json(const ProtobufCMessage *message,
@@ -24,7 +25,8 @@ HT_MUSTUSE ht_err hti_publication_put(ht_args *args,
                                       const ProtobufCMessage *message,
                                       const char *json);
 /* Returns the canonical JSON that hti_publication_put() has put into a
- * Delivery, as a new value.  Returns NULL if the Delivery has none. */
-json_t *hti_publication_canonical(const Hardtack__Client__Delivery *delivery);
+ * Delivery, as a value in the arena.  Returns NULL if the Delivery has none. */
+hti_json *hti_publication_canonical(struct hti_arena *arena,
+                                    const Hardtack__Client__Delivery *delivery);
 
 #endif /* JSON_PUBLICATION_H */
