@@ -272,4 +272,48 @@ WEB_ROW(test_grpc_calls)
     web_close(&w);
 }
 
+/* ---- open calls --------------------------------------------------------- */
+
+#define OPEN_CALLS    32
+#define PAYLOAD_BYTES 60000
+
+/* A client's calls reach the actor in order, so all have been sent when the
+ * last one is answered. */
+static int64_t open_calls(struct web *w, unsigned count)
+{
+    static char text[PAYLOAD_BYTES + 100];
+
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(text, sizeof(text),
+                 "{\"to\":\"echo\",\"method\":\"Never\",\"timeout_ms\":600000,"
+                 "\"payload\":\"%*u\"}",
+                 PAYLOAD_BYTES, i);
+        web_text(w, text);
+    }
+    web_text(w, "{\"to\":\"echo\",\"payload\":\"last\"}");
+    web_expect(w, "reply last");
+    pass(0);
+    return age_heap_bytes();
+}
+
+TEST(test_an_open_call_does_not_keep_its_json)
+{
+    pthread_t driver;
+    int64_t before, after;
+    struct web w;
+
+    is_done = false;
+    start();
+    CHECK(pthread_create(&driver, NULL, drive, NULL) == 0);
+    web_socket(&w, gate.port);
+    before = open_calls(&w, 2);
+    after = open_calls(&w, OPEN_CALLS);
+    web_close(&w);
+    is_done = true;
+    pthread_join(driver, NULL);
+    ht_gateway_free(gate.gateway);
+    ht_node_free(gate.node);
+    assert_in_range(after, 0, before + OPEN_CALLS * PAYLOAD_BYTES / 4);
+}
+
 CHECK_MAIN(NULL, NULL)
