@@ -313,6 +313,34 @@ TEST(test_a_watched_descriptor)
     CHECK_OK(a.err);
 }
 
+/* Reports the descriptor as a loop does whose rounds do not reach the actor.
+ * Returns the number of reports until the watch has paused. */
+static unsigned report_until_paused(void)
+{
+    unsigned reports = 0;
+    void *token = NULL;
+
+    for (int i = 0; i < HOST_FDS_MAX; i++) {
+        token = host.watched[i].events != 0 ? host.watched[i].token : token;
+    }
+    for (; host_watched(&host, 3) != 0 && reports < 100; reports++) {
+        hti_rt_fd_ready(node, token, HT_READ);
+    }
+    return reports;
+}
+
+TEST(test_a_watch_pauses_only_if_its_actor_waits_for_long)
+{
+    watch_ret = HT_OK;
+    a_watches(HT_READ);
+    for (int turn = 0; turn < 2; turn++) {
+        assert_int_equal(report_until_paused(), 1 + 8);
+        host_run(&host);
+        TRACER_CHECK(&a, "fd3(r) ");
+        CHECK(host_watched(&host, 3) == HT_READ);
+    }
+}
+
 TEST(test_readiness_that_is_removed_is_not_heard_of)
 {
     watch_ret = HT_OK;
