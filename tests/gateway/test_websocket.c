@@ -91,6 +91,25 @@ TEST(test_many_clients_a_byte_at_a_time)
     }
 }
 
+/* The rest of a frame may begin at any byte of its mask.  The answer to a first
+ * call shows that the gateway has read the beginning of the second. */
+TEST(test_a_frame_is_unmasked_wherever_it_is_cut)
+{
+    uint8_t frames[400];
+    size_t len = make_call(frames);
+    struct web w;
+
+    (void)make_call(frames + len);
+    web_socket(&w, gate.port);
+    for (size_t cut = len + 1; cut < 2 * len; cut++) {
+        web_send(&w, frames, cut);
+        web_expect(&w, "\"reply\" \"hi\"");
+        web_send(&w, frames + cut, 2 * len - cut);
+        web_expect(&w, "\"reply\" \"hi\"");
+    }
+    web_close(&w);
+}
+
 TEST(test_many_messages_in_one_write)
 {
     enum { MESSAGES = 40 };
