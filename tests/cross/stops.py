@@ -18,7 +18,7 @@ stops_cells.txt lists the cells.  A cell is named FRONT-WORKER-KIND-BACK-TRAFFIC
   EXTRA    is long (a backlog of 6.5 s), casts (the jobs come as casts), python or subprocess (where the pipeline runs), or the endless
            work of an unrelated actor: poll (an open call), errand (a call that its handler has begun) or busy (messages)
 
-A singleton or remote child whose workers are in a subprocess can lose jobs in silence (docs/operations.md).  The cells avoid that case.
+A singleton or remote child whose workers are in a subprocess can lose jobs in silence (docs/limits.md).  The cells avoid that case.
 
 `pytest -s` shows the counts of each cell, how long its stop took, and its slowest call.  tests/sim/test_closing.c checks such times.
 """

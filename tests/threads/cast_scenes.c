@@ -88,7 +88,7 @@ void play_casts(void)
         shuffle_add_patience(100);
     }
     /* A cast that nearly fills a small outbox may not fit until the next
-     * heartbeat acknowledges the bytes before it (docs/limits.md). */
+     * heartbeat acknowledges the bytes before it. */
     if (far != near && cast_bytes > 57000 && cast_bytes <= 65536) {
         shuffle_add_patience(1100);
     }
