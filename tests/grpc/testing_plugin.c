@@ -224,6 +224,9 @@ static ht_err start(ht_node *node, const char *args)
     if (err == HT_OK) {
         err = ht_group_join(node, NULL, "probes", ref);
     }
+    if (err == HT_OK && is_named) { /* It is also the holder of global:NAME. */
+        err = ht_group_join(node, HT_GLOBAL_SCOPE, args, ref);
+    }
     return err != HT_OK || is_named ? err : start_interop(node);
 }
 
