@@ -71,6 +71,18 @@ def use_up(call):
     until("a call is refused", lambda: call() == 429, pause=0)
 
 
+@named_scenario("spoilt_host", "", 403, 'origin="http://localhost:PORT"')
+@named_scenario("spoilt_upgrade", "proxy_set_header Host $http_host;", 426, "lacks the header Upgrade")
+def a_handshake_that_nginx_spoils_is_logged(scene, more, status, line):
+    """Unless it is told otherwise, nginx replaces Host and drops Upgrade."""
+    node = start_gateway(scene, "")
+    port = proxy.start_nginx(scene, f"server {{ listen 127.0.0.1:PORT; location / {{ proxy_pass http://127.0.0.1:{node.gateway}; {more} }} }}")
+    handshake = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "==",
+                 "Host": f"localhost:{port}", "Origin": f"http://localhost:{port}"}
+    equal(ask(port, "/ws", headers=handshake)[0], status)
+    until("the refusal is logged", lambda: line.replace("PORT", str(port)) in node.log())
+
+
 @named_scenario("local")
 def nothing_through_a_proxy_is_local(scene):
     node = start_gateway(scene, "dashboard = local\n")
