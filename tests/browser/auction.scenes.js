@@ -5,7 +5,7 @@
 const assert = require("node:assert");
 const { spawn } = require("node:child_process");
 const path = require("node:path");
-const { fitsEveryScreen, repeat } = require("./layout.js");
+const { fitsEveryScreen, hiddenAmong, repeat } = require("./layout.js");
 
 const RUN = path.join(__dirname, "..", "..", "examples", "auction", "run");
 const LIMIT_MS = 60000;
@@ -72,9 +72,15 @@ async function fullScreen(scene) {
   await rival.click("#hold button[value='50']");
   await shows(page, "#hold", "MMM");
   // The page redraws its purse, so a copy gets the many lots.
-  await page.$eval("#purse", (purse) => { purse.before(purse.cloneNode(true)); purse.previousSibling.id = "copy"; purse.hidden = true; });
+  await page.$eval("#purse", (purse) => { purse.before(purse.cloneNode(true)); purse.previousSibling.id = "copy"; purse.style.display = "none"; });
   await repeat(page, "#copy li", 40);
-  await fitsEveryScreen(scene, page, "auction");
+  await fitsEveryScreen(scene, page, "auction", { inView: ["#copy b"] });
+  await page.setViewportSize({ width: 375, height: 667 });
+  for (const room of ["#galley", "#cabin", "#hold"]) {
+    await page.$eval(`${room} .bids`, (bids) => bids.scrollIntoView({ block: "nearest" }));
+    assert.deepStrictEqual(await page.evaluate(hiddenAmong, [`${room} .bids`, "#copy b"]), []);
+  }
+  await scene.shot(page, "auction-bidding", { fullPage: false });
 }
 
 module.exports = { "auction: a sale outlives its node": sale, "auction: a full screen": fullScreen };

@@ -250,7 +250,9 @@ async function fullScreen(scene) {
   await say(page, "the last word");
   await scene.until("all is shown", async () => (await texts(page)).length === 26 && await page.locator(".pending").count() === 0 &&
     await page.locator("#people-list li").count() === 26);
-  await fitsEveryScreen(scene, page, "chat", { inView: ["li.message:last-child", "#text", "#send", "#leave", "#channels button"] });
+  await scene.until("the private messages are counted", async () => await page.textContent("#private-title") === "Private 25 unread");
+  await fitsEveryScreen(scene, page, "chat", {
+    inView: ["li.message:last-child", "#text", "#send", "#leave", "#channels button", "#private-title .badge", "#privates .badge"] });
 
   await page.getByRole("button", { name: "Guild" }).first().click();
   await fitsEveryScreen(scene, page, "chat-join", { inView: ["#guild-name", "#guild button"] });

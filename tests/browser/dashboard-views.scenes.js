@@ -263,11 +263,26 @@ const squeezed = (page) => page.evaluate(() => ["#busiest .wide", "#happened ol"
   return list.clientWidth < 80 || list.clientHeight < Math.min(list.scrollHeight, selector === "#happened ol" ? 50 : 75);
 }).map((selector) => `${selector} is squeezed`));
 
+// Returns the titles of charts that touch the text beside them, and the names of busy actors whose end is cut off.
+const illegible = (page) => page.evaluate(() => {
+  const box = (element) => {
+    const range = new Range();
+    range.selectNodeContents(element);
+    return range.getBoundingClientRect();
+  };
+  const touch = (a, b) => a.left < b.right + 6 && b.left < a.right + 6 && a.top < b.bottom - 2 && b.top < a.bottom - 2;
+  const titles = [...document.querySelectorAll("#plots figcaption span")];
+  return [...titles.filter((a) => titles.some((b) => a !== b && touch(box(a), box(b)))),
+    ...[...document.querySelectorAll("#busiest td.long")].filter((name) => name.scrollWidth > name.clientWidth),
+  ].map((element) => `${element.textContent} is illegible`);
+});
+
 // Nodes and entities with long names, of which many need attention.
 async function fullScreen(scene) {
   const { back, post, visit } = await cluster(scene);
   const longId = "a-very-long-identifier-".repeat(8);
   for (let i = 0; i < 9; i++) assert.ok((await post("operator", `device/${longId}/Report`, { key: "note", value: "x".repeat(300) })).ok);
+  for (let i = 0; i < 24; i++) assert.ok((await post("operator", `device/warehouse-north-sensor-${i % 3}/Report`, { key: "a", value: "b" })).ok);
   for (let i = 0; i < 8; i++) {
     const ill = await scene.node(`a-node-whose-name-is-much-too-long-${i}`, "--connect", back.address(), "--load", scene.plugin("faulty"));
     ill.run("call", `${ill.full}:faulty`, "Fault", "[]");
@@ -275,7 +290,7 @@ async function fullScreen(scene) {
   const page = await visit("operator", "");
   await scene.until("all concerns are shown", async () => await page.locator("#concerns li").count() >= 9);
   await page.waitForSelector("#busiest td");
-  await fitsEveryScreen(scene, page, "overview", { more: () => squeezed(page) });
+  await fitsEveryScreen(scene, page, "overview", { more: async () => [...await squeezed(page), ...await illegible(page)] });
   const views = {
     nodes: "#links td", actors: "#handled td", "tree?node=back@test": "#tree li", [`entities?type=device&id=${longId}`]: "#state pre",
     subprocesses: "#crashes li", store: "#stores td", clients: "#clients td", latency: "#latency td",

@@ -5,7 +5,7 @@ const assert = require("node:assert");
 
 const SCREENS = {
   "small-phone": { width: 320, height: 568 },
-  "phone": { width: 390, height: 780 },
+  "phone": { width: 375, height: 667 },
   "turned-phone": { width: 780, height: 390 },
   "tablet": { width: 820, height: 1100 },
   "laptop": { width: 1280, height: 650 },
@@ -15,7 +15,7 @@ const SCREENS = {
 // This runs in the page.  It lists what sticks out sideways, unless a box scrolls it or ends it with an ellipsis.
 function stickingOut() {
   const isHandled = (e) => e !== null && e !== document.body &&
-    (getComputedStyle(e).overflowX === "auto" && e.matches(".wide, .side") || getComputedStyle(e).textOverflow === "ellipsis" || isHandled(e.parentElement));
+    (getComputedStyle(e).overflowX === "auto" && e.matches(".wide, .side, .views") || getComputedStyle(e).textOverflow === "ellipsis" || isHandled(e.parentElement));
   const shown = [...document.body.querySelectorAll("*")].filter((e) => e instanceof HTMLElement && e.checkVisibility({ visibilityProperty: true }));
   const wide = shown.filter((e) => e.clientWidth > 1 && e.scrollWidth > e.clientWidth + 1 && !e.matches("input, textarea, select") && !isHandled(e));
   if (document.documentElement.scrollWidth > innerWidth) wide.push(document.documentElement);
@@ -55,4 +55,4 @@ async function fitsEveryScreen(scene, page, name, { inView = [], more = () => []
 const repeat = (page, selector, count) => page.$eval(selector, (first, n) =>
   first.after(...Array.from({ length: n }, () => first.cloneNode(true))), count);
 
-module.exports = { fitsEveryScreen, repeat };
+module.exports = { fitsEveryScreen, hiddenAmong, repeat };

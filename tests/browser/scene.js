@@ -146,9 +146,9 @@ class Scene {
   // A browser complains itself of a connection that does not come about.
   expected(message) { return /WebSocket connection to|Failed to load resource|ERR_CONNECTION_REFUSED/.test(message.text()); }
 
-  async shot(page, name) {
+  async shot(page, name, { fullPage = true } = {}) {
     fs.mkdirSync(SHOTS, { recursive: true });
-    await page.screenshot({ path: path.join(SHOTS, name + ".png"), fullPage: true });
+    await page.screenshot({ path: path.join(SHOTS, name + ".png"), fullPage });
   }
 
   // Leaves the text of a terminal beside the screenshots.

@@ -304,7 +304,15 @@ function labelled(room, [x1, y1], [x2, y2], text) {
   return []; // its title says it
 }
 
-const cut = (text, letters) => (text.length > letters ? `${text.slice(0, letters - 1)}…` : text);
+// Shortens a text in the middle, because names often differ only at their end.
+const cut = (text, letters) => (text.length > letters ? `${text.slice(0, Math.ceil(letters / 2) - 1)}…${text.slice(-Math.floor(letters / 2))}` : text);
+
+// Nodes may differ on either side of the @, so each side keeps its end.
+function cutNodeName(name, letters) {
+  const at = Math.max(0, name.indexOf("@"));
+  const host = cut(name.slice(at), Math.max(letters - at, Math.floor(letters / 2)));
+  return cut(name.slice(0, at), letters - host.length) + host;
+}
 
 // The size of the drawing, with room for the names.
 function frame(at, wide) {
@@ -343,7 +351,7 @@ function showPicture(nodes) {
     const [x, y] = at.get(node.name);
     const group = svg("g", { class: `${node.state}${node.name === view.node ? " own" : ""}`, "data-node": node.name },
       svg("circle", { cx: x, cy: y, r: radius }),
-      svg("text", { x, y: y + radius + 16, class: "badge" }, cut(node.name, wide ? 30 : 18)));
+      svg("text", { x, y: y + radius + 16, class: "badge" }, cutNodeName(node.name, wide ? 30 : 18)));
     if (nodes.length <= 16) {
       const words = node.state === "up" ? `${short(Math.round(handledRate(node)))} messages/s` : node.state;
       group.append(svg("text", { x, y: y + radius + 31, class: "small badge" }, words));
@@ -513,7 +521,10 @@ function showBusiest() {
   const actors = [...new Map([...view.program_by_mailbox, ...view.program_by_busy, ...view.program_by_handled].map((a) => [actorKey(a), a])).values()];
   actors.sort((a, b) => number(b.mailbox_messages) - number(a.mailbox_messages) || number(b.busy_percent) - number(a.busy_percent) ||
     number(b.handled_rate) - number(a.handled_rate));
-  table("busiest", actors.slice(0, 5), actorKey, (a) => [nameCell(a, types), ...handledCells(a), [percent(a.busy_percent), "n"]]);
+  table("busiest", actors.slice(0, 5), actorKey, (a) => {
+    const [name, ...rest] = nameCell(a, types);
+    return [[cut(name, 56), ...rest], ...handledCells(a), [percent(a.busy_percent), "n"]];
+  });
 }
 
 let loadingSubprocesses = false;
