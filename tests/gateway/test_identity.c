@@ -162,6 +162,7 @@ TEST(test_a_kept_token_ends_with_its_key)
     CHECK(truncate(key_file, 0) == 0);
     CHECK_OK(ht_gateway_reload(gate.gateway));
     assert_int_equal(call(ada), 401);
+    assert_non_null(strstr(answer, "the token is not valid here"));
 }
 
 TEST(test_a_kept_token_follows_the_rules)
