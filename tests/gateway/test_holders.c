@@ -88,7 +88,7 @@ TEST(test_a_repetition_by_websocket_reaches_the_next_holder)
         "{\"to\":\"global:leader\",\"payload\":\"\",\"msg_id\":\"1\"}";
     struct web w;
 
-    START("group:leader method=Ask scope=" HT_GLOBAL_SCOPE, HOLDER("leader"));
+    START("group:leader method=Ask scope=hardtack.global", HOLDER("leader"));
     web_socket(&w, gate.port);
     web_text(&w, call);
     web_expect(&w, "HT_EBUSY");
@@ -101,7 +101,7 @@ TEST(test_a_repetition_by_websocket_reaches_the_next_holder)
 TEST(test_other_names_may_never_be_held)
 {
     START(HOLDER("room-*"), "group:room-1",
-          "group:room-2 scope=" HT_GLOBAL_SCOPE "ly", HOLDER("room-30"));
+          "group:room-2 scope=hardtack.globally", HOLDER("room-30"));
     assert_int_equal(post("/call/global:room-1/Ask"), 404);
     assert_non_null(strstr(answer, "HT_ENOPROC"));
     assert_int_equal(post("/call/global:room-2/Ask"), 404);
