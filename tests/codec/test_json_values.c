@@ -3,9 +3,11 @@
  * spellings of their numbers, and inputs that must not take quadratic time. */
 #include "tests/lib/check.h"
 
+#include <sodium.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "typed/json/base64.h"
 #include "typed/json/json_pb_internal.h"
 #include "typed/json/json_text.h"
 
@@ -160,6 +162,27 @@ TEST(test_the_path_of_an_error_does_not_measure_a_long_key)
     assert_int_equal(hti_json_pb_path(&entry, path), sizeof(path) - 1);
     CHECK(hti_begins(path, "lines[12].kkk"));
     CHECK(munmap(key, 2 * page) == 0);
+}
+
+/* The bytes end where their array does, so a sanitizer sees a read behind them.
+ */
+TEST(test_base64_is_that_of_libsodium)
+{
+    uint8_t bytes[300];
+    char right[401];
+
+    for (size_t i = 0; i < sizeof(bytes); i++) {
+        bytes[i] = (uint8_t)(i * 167);
+    }
+    for (size_t len = 0; len <= sizeof(bytes); len++) {
+        const uint8_t *data = bytes + sizeof(bytes) - len;
+        char *text = hti_base64_encode(data, len);
+
+        assert_string_equal(text,
+                            sodium_bin2base64(right, sizeof(right), data, len,
+                                              sodium_base64_VARIANT_ORIGINAL));
+        free(text);
+    }
 }
 
 /* Only the address sanitizer has this function. */
