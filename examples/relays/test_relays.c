@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_rooms - users in rooms on three simulated nodes; see docs/testing.md. */
+/* test_relays - users in rooms on three simulated nodes; see docs/testing.md.
+ */
 #include <hardtack/test.h>
 
-#include "rooms_plugin.c" /* NOLINT(bugprone-suspicious-include) */
+#include "relays_plugin.c" /* NOLINT(bugprone-suspicious-include) */
 
 #define NODES 3
 #define USERS 10 /* in each room, on each node */
