@@ -4,11 +4,16 @@
 #include "actor/run/answer_wait.h"
 
 #include <sched.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "actor/mailbox/inbox.h"
 #include "base/os/pause.h"
+
+/* A poll does not look at its call's deadline, so it lasts at most so long,
+ * whatever `spin` is.  No timeout is shorter than a millisecond. */
+#define POLL_NS_MAX UINT64_C(500000)
 
 /* What a thread knows of its earlier calls.  A call is part of a series if it
  * begins within the time of `spin` after the end of the one before. */
@@ -66,7 +71,8 @@ static void poll_until(ht_node *node,
 /* A call spans two pauses of the loop, so it polls for twice as long. */
 static ht_err poll_and_wait(ht_node *node, struct hti_wait *wait, uint32_t ms)
 {
-    uint64_t began_ns = hti_now(node), end_ns = began_ns + 2 * node->spin_ns;
+    uint64_t began_ns = hti_now(node);
+    uint64_t end_ns = began_ns + MIN(2 * node->spin_ns, POLL_NS_MAX);
     bool polls = should_poll(node, began_ns);
     ht_err err;
 
