@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/state/miss.h"
 #include "tests/lib/check.h"
 
 static const ht_err all[] = {
@@ -45,6 +46,15 @@ TEST(test_exits_have_names)
 TEST(test_version_is_set)
 {
     assert_string_equal(ht_version(), HT_VERSION);
+}
+
+/* Older nodes send these texts as reasons, and ht_explain() recognises them. */
+TEST(test_the_reasons_that_tell_causes_apart_keep_their_texts)
+{
+    assert_string_equal(ht_strerror(HT_ETIMEDOUT), "timed out");
+    assert_string_equal(ht_strerror(HT_ENOCONN), "node is not connected");
+    assert_string_equal(ht_strerror(HT_ENODEDOWN), "node went down");
+    assert_string_equal(HTI_ACTOR_ENDED, "actor ended");
 }
 
 CHECK_MAIN(NULL, NULL)
