@@ -174,4 +174,13 @@ TEST(test_a_kept_token_follows_the_rules)
     assert_int_equal(call(ada), 403);
 }
 
+TEST(test_a_refused_origin_is_not_blamed_on_the_user_before)
+{
+    expect_user(ada, "\"ada\"");
+    web_say(&web, "GET / HTTP/1.1\r\nHost: localhost\r\n"
+                  "Origin: http://other.example\r\n\r\n");
+    assert_int_equal(web_answer(&web, answer, sizeof(answer)), 403);
+    log_expect(&gate.log, "HT-GATEWAY-REFUSED", "user=\"\"");
+}
+
 CHECK_MAIN(setup, teardown)
