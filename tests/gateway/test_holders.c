@@ -123,8 +123,18 @@ TEST(test_names_with_slashes)
     START(HOLDER("eu/boss"), HOLDER("eu/west/boss"));
     assert_int_equal(post("/call/global:eu/boss/Ask"), 503);
     assert_int_equal(post("/call/global:eu/west/boss/Ask"), 503);
+    assert_non_null(strstr(answer, "has no holder"));
     hold("eu/west/boss");
     assert_int_equal(post("/call/global:eu/west/boss/Ask"), 200);
+}
+
+TEST(test_a_name_that_is_too_long_is_still_a_bad_request)
+{
+    char path[400];
+
+    START(HOLDER("*"));
+    snprintf(path, sizeof(path), "/call/global:%0260d/Ask", 0);
+    assert_int_equal(post(path), 400);
 }
 
 TEST(test_a_client_without_the_right_learns_nothing)
