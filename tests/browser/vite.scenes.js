@@ -60,9 +60,9 @@ function build(scene, gateway) {
   execFileSync(process.execPath, [VITE, "build", "--target", "es2022", "--sourcemap", "--manifest"], { ...optionsOf(scene, gateway), timeout: LIMIT_MS });
 }
 
-// Starts a server of Vite, and returns its origin.  If its usual port is taken, Vite chooses another.
+// Starts a server of Vite, and returns its origin.  The kernel chooses its port.
 async function serve(scene, command, gateway) {
-  const server = spawn(process.execPath, [VITE, command], { ...optionsOf(scene, gateway), stdio: ["pipe", "pipe", "inherit"] });
+  const server = spawn(process.execPath, [VITE, command, "--port", "0"], { ...optionsOf(scene, gateway), stdio: ["pipe", "pipe", "inherit"] });
   let said = "";
   scene.also(() => server.kill());
   server.stdout.on("data", (data) => { said += data; });
