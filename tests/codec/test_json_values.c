@@ -190,7 +190,7 @@ extern int
 is_poisoned(const volatile void *at) __asm__("__asan_address_is_poisoned")
     __attribute__((weak));
 
-TEST(test_the_address_sanitizer_sees_the_end_of_each_value)
+TEST(test_a_value_is_whole_and_any_sanitizer_sees_its_end)
 {
     const hti_json *string = hti_json_new_string(arena, "abcd", 4);
 
@@ -199,6 +199,37 @@ TEST(test_the_address_sanitizer_sees_the_end_of_each_value)
         CHECK(is_poisoned(string + 1));
         CHECK(is_poisoned(string->text + sizeof("abcd")));
     }
+}
+
+/* Returns the least budget, in steps of 8, with which the text is read.  With
+ * less, the reader must say that memory is short. */
+static size_t budget_for(const char *text, const char *written)
+{
+    for (size_t budget = 0;; budget += 8) {
+        struct hti_arena *small = hti_arena_new(budget);
+        json_error_t error;
+        hti_json *value = hti_json_parse(small, hti_bytes_of(text),
+                                         JSON_REJECT_DUPLICATES, &error);
+
+        if (value != NULL) {
+            expect(value, written);
+            hti_arena_free(small);
+            return budget;
+        }
+        assert_int_equal(json_error_code(&error), json_error_out_of_memory);
+        hti_arena_free(small);
+    }
+}
+
+#define MANY "{\"a\":[1,2,3,4,5,6,7,8,9],\"b\":[[],[],{},{},true,null],\"c\":"
+
+TEST(test_a_text_that_is_read_twice_takes_the_memory_of_one)
+{
+    size_t usual = budget_for(MANY "1}", MANY "1}");
+    size_t unusual =
+        budget_for(MANY "18446744073709551615}", MANY "18446744073709551615}");
+
+    assert_in_range(unusual, usual / 2, usual * 3 / 2);
 }
 
 CHECK_MAIN(setup, teardown)
