@@ -13,4 +13,9 @@
 /* Whether a method was declared to be a stream.  service is a full name. */
 bool hti_service_is_stream(const char *service, const char *method);
 
+struct ProtobufCService;
+
+/* Returns whether ht_service_of_entity_streams() has made this service. */
+bool hti_service_has_entity_streams(const struct ProtobufCService *service);
+
 #endif /* HTI_TYPED_SERVICE_STREAMS_H */
