@@ -59,7 +59,7 @@ static void release(const char *name)
 
 static unsigned post(const char *path)
 {
-    char request[300];
+    char request[600];
 
     snprintf(request, sizeof(request),
              "POST %s HTTP/1.1\r\nHost: localhost\r\n"
