@@ -15,8 +15,6 @@
 /* A longer time between two ticks means that the parent itself did not run, and
  * must not count against a subprocess. */
 #define TICK_MS_MAX 250
-/* When the node is freed, the processes get this long to end by themselves. */
-#define LAST_WAIT_MS 2000
 
 /* ---- specs -------------------------------------------------------------- */
 
@@ -227,7 +225,7 @@ static void end_processes(struct hti_subprocess *sub, uint64_t until_ms)
 static void terminate(ht_actor *self, const ht_exit *why)
 {
     struct hti_manager *manager = ht_state(self);
-    uint64_t until_ms = ht_now_ms(manager->node) + LAST_WAIT_MS;
+    uint64_t until_ms = ht_now_ms(manager->node) + HTI_LAST_WAIT_MS;
     struct hti_subprocess *sub;
     struct hti_process *process;
 
