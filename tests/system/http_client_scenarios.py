@@ -298,6 +298,8 @@ def http_client_collector_changes(scene):
 @scenario
 def http_client_missing_libraries(scene):
     """Only a node that needs a library loads it, and it says at its start if it cannot."""
+    if b"(RPATH)" in subprocess.run(["readelf", "-d", scene.program], capture_output=True, check=True).stdout:
+        raise Skipped("LD_LIBRARY_PATH cannot hide the libraries of a program that has an RPATH")
     server = Server(scene)
     from_file = "[gateway]\nport = any\n[issuer i]\nurl = i\naudience = a\nkeys_file = " + scene.write("keys", KEYS.decode())
 

@@ -2,6 +2,7 @@
 """The JSON of typed services, against protobuf's own printer."""
 import glob
 import os
+import shutil
 import subprocess
 import sys
 
@@ -33,7 +34,8 @@ def build_mirror(scene):
     if not os.path.exists("/usr/include/" + KNOWN[0]):
         raise Skipped("needs libprotobuf-dev, for protobuf's own .proto files")
     protoc = ["protoc", "-I" + SOURCES, "-I/usr/include", "sample.proto"]
-    run(scene, *protoc, "--python_out=.")
+    # The system's Python cannot load what a newer protoc in the path generates.
+    run(scene, shutil.which("protoc", path="/usr/bin") or "protoc", *protoc[1:], "--python_out=.")
     run(scene, *protoc, *KNOWN, "--c_out=.")
     run(scene, "cc", "-shared", "-fPIC", "-I.", "-I" + INCLUDE, "-I" + scene.build, "-o", "mirror.so",
         SOURCES + "/mirror.c", *glob.glob(scene.dir + "/**/*.c", recursive=True), "-lprotobuf-c")
