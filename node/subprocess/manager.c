@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/supervise/retire.h"
 #include "base/text/utf8.h"
 #include "proto/admin/admin.pb-c.h"
 
@@ -136,15 +135,9 @@ static void tick(struct hti_manager *manager)
 {
     uint64_t now_ms = ht_now_ms(manager->node);
     uint64_t passed_ms = now_ms - manager->ticked_ms;
-    struct hti_request *stopping = manager->stopping;
     struct hti_subprocess *sub;
 
     manager->ticked_ms = now_ms;
-    if (stopping != NULL && stopping->closed_until_ms != 0 &&
-        now_ms >= stopping->closed_until_ms) {
-        stopping->closed_until_ms = 0;
-        hti_retire_close_stand_ins(manager->node, false);
-    }
     TAILQ_FOREACH (sub, &manager->subprocesses, link) {
         hti_subprocess_tick(sub,
                             passed_ms < TICK_MS_MAX ? passed_ms : TICK_MS_MAX);

@@ -16,7 +16,8 @@ stops_cells.txt lists the cells.  A cell is named FRONT-WORKER-KIND-BACK-TRAFFIC
   STOP     is signal (SIGTERM in ht_run) or drain (ht_node_drain and ht_node_free).  A few cells have repeat (drains of 500 ms until one
            succeeds) or minute (a drain of 60 s).
   EXTRA    is long (a backlog of 6.5 s), casts (the jobs come as casts), python or subprocess (where the pipeline runs), or the endless
-           work of an unrelated actor: poll (an open call), errand (a call that its handler has begun) or busy (messages)
+           work of an unrelated actor: poll (an open call), errand (a call that its handler has begun) or busy (messages).  With restless,
+           the pipeline and such a busy actor run in a subprocess.
 
 A singleton or remote child whose workers are in a subprocess can lose jobs in silence (docs/limits.md).  The cells avoid that case.
 

@@ -40,7 +40,8 @@
 
 struct cell cell;
 
-static char **words; /* of the command line */
+static char **words;   /* of the command line */
+static bool is_inside; /* start_pipeline() has started this process. */
 static ht_node *_Atomic a;
 static ht_node *boss, *b;
 static struct {
@@ -253,9 +254,11 @@ static void start_pipeline(ht_node *node, size_t count)
 {
     char args[128];
 
-    (void)snprintf(args, sizeof(args), "%s %s %s %s %s %s inside", cell.front,
-                   cell.worker, cell.kind, cell.back, cell.traffic, cell.stop);
-    if (IS(extra, "subprocess")) {
+    (void)snprintf(args, sizeof(args), "%s %s %s %s %s %s %s inside",
+                   cell.front, cell.worker, cell.kind, cell.back, cell.traffic,
+                   cell.stop,
+                   IS(extra, "restless") && node == a ? "busy" : "none");
+    if (IS(extra, "subprocess") || IS(extra, "restless")) {
         MUST(ht_subprocess_start(node,
                                  &(ht_subprocess_spec){.name = "pipeline",
                                                        .program = words[0],
@@ -424,8 +427,12 @@ static void *conduct(void *arg)
 static ht_err on_start(ht_node *node, const ht_config_file *file, void **ret)
 {
     (void)file, (void)ret;
-    if (IS(extra, "inside")) {
+    if (is_inside) {
         pipeline_start(node);
+    }
+    if (is_inside && IS(extra, "busy")) {
+        pipeline_start_bystander(node);
+        MUST(ht_cast(node, ht_whereis(node, "bystander"), "Go", NULL, 0));
     }
     a = node;
     return HT_OK;
@@ -480,8 +487,8 @@ int main(int count, char **argv)
                          argv[6],
                          count > 7 ? argv[7] : "",
                          "front/0"};
-    /* start_pipeline() has started this process as a subprocess. */
-    if (IS(extra, "inside")) {
+    is_inside = count > 8;
+    if (is_inside) {
         run_until_the_signal();
         return 0;
     }
