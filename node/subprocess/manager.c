@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/supervise/retire.h"
 #include "base/text/utf8.h"
 #include "proto/admin/admin.pb-c.h"
 
@@ -131,6 +132,17 @@ void hti_manager_wake(struct hti_manager *manager)
     }
 }
 
+static void
+open_or_close(ht_node *node, struct hti_request *stop, uint64_t now_ms)
+{
+    bool is_open = now_ms >= stop->opens_ms && now_ms < stop->closes_ms;
+
+    if (is_open != stop->is_open) {
+        stop->is_open = is_open;
+        hti_retire_close_stand_ins(node, !is_open);
+    }
+}
+
 static void tick(struct hti_manager *manager)
 {
     uint64_t now_ms = ht_now_ms(manager->node);
@@ -138,6 +150,9 @@ static void tick(struct hti_manager *manager)
     struct hti_subprocess *sub;
 
     manager->ticked_ms = now_ms;
+    if (manager->stopping != NULL) {
+        open_or_close(manager->node, manager->stopping, now_ms);
+    }
     TAILQ_FOREACH (sub, &manager->subprocesses, link) {
         hti_subprocess_tick(sub,
                             passed_ms < TICK_MS_MAX ? passed_ms : TICK_MS_MAX);
