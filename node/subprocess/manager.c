@@ -132,10 +132,14 @@ void hti_manager_wake(struct hti_manager *manager)
     }
 }
 
+/* A subprocess with a drain of its own can outlast the expected cut.  Its
+ * callers must not wait for that, so the second closure has a limit too. */
 static void
 open_or_close(ht_node *node, struct hti_request *stop, uint64_t now_ms)
 {
-    bool is_open = now_ms >= stop->opens_ms && now_ms < stop->closes_ms;
+    bool is_open =
+        stop->opens_ms != 0 && now_ms >= stop->opens_ms &&
+        (now_ms < stop->closes_ms || now_ms >= stop->closes_ms + HTI_REOPEN_MS);
 
     if (is_open != stop->is_open) {
         stop->is_open = is_open;
