@@ -84,15 +84,20 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Writes more than the disk holds.  A full disk refuses commands for a moment.
- */
+/* A full disk refuses commands for a moment. */
+static void write_commands(uint64_t total_bytes)
+{
+    WAIT_FOR(atomic_load(&m.machine.leads));
+    for (uint64_t bytes = 0; bytes < total_bytes; bytes += 16 * KIB) {
+        WAIT_FOR(member_do(&m, command) > 0);
+    }
+}
+
+/* Writes more than the disk holds. */
 static void write_much(const ht_raft_config *config)
 {
     member_start(&m, config);
-    WAIT_FOR(atomic_load(&m.machine.leads));
-    for (uint64_t bytes = 0; bytes < DISK_BYTES * 3 / 2; bytes += 16 * KIB) {
-        WAIT_FOR(member_do(&m, command) > 0);
-    }
+    write_commands(DISK_BYTES * 3 / 2);
 }
 
 /* ---- the tests ---------------------------------------------------------- */
@@ -141,7 +146,13 @@ TEST(test_full_disk_drops_old_log)
     config.snapshot_after_bytes = DISK_BYTES * 3 / 8;
     config.segment_bytes = 64 * KIB;
     m.machine.padding = 400 * KIB;
-    write_much(&config);
+    member_start(&m, &config);
+    /* With this setting, the log may outgrow the disk.  So the test waits for
+     * each snapshot, whose room further commands could take for good. */
+    for (uint64_t count = 1; count <= 2; count++) {
+        write_commands(config.snapshot_after_bytes);
+        WAIT_FOR(member_status(&m).snapshots >= count);
+    }
     CHECK(refusals > 0);
 }
 
