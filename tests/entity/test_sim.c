@@ -606,6 +606,29 @@ static bool is_busy(void)
     return busy;
 }
 
+/* A storage that returns an old copy breaks its contract.  The host then knows
+ * nothing of the newer posts until it writes, or reads the record again. */
+static void crash_if_copy_is_old(unsigned diary)
+{
+    unsigned node = world_owner(names[diary]);
+    const struct hte_entity *e;
+    Hardtack__Hub__Record *record;
+
+    if (node == SIM_NOBODY || world.nodes[node].manager->types == NULL) {
+        return;
+    }
+    e = hte_entity_find(world.nodes[node].manager->types,
+                        hte_id_of(names[diary]));
+    record = way_record(names[diary]);
+    if (e != NULL && e->loaded && e->last_post < record->last_post) {
+        sim_crash(world.sim, node);
+        world_run(1000);
+        world_restart(node);
+        world_run(8000);
+    }
+    hardtack__hub__record__free_unpacked(record, NULL);
+}
+
 static void settle(void)
 {
     unsigned seconds = 0;
@@ -627,6 +650,9 @@ static void settle(void)
     while (is_busy() && ++seconds < 280) {
         world_run(1000);
         stop_leavers();
+        for (unsigned i = 0; run.stale && seconds == 250 && i < DIARIES; i++) {
+            crash_if_copy_is_old(i);
+        }
     }
     if (seconds == 280) {
         sim_violation(world.sim, "calls, posts or shards do not settle");
