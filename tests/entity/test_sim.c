@@ -572,7 +572,7 @@ static bool has_posts(unsigned diary)
     Hardtack__Hub__Record *record = way_record(name);
     bool has = record->n_posts > 0;
 
-    if (has && record->posts[0]->set_aside) {
+    if (has && record->posts[0]->set_aside && world_node(0) != NULL) {
         again[diary] = (struct world_call){.name = HT_ENTITIES,
                                            .method = "Again",
                                            .on_end = free_output,
