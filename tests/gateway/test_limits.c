@@ -355,17 +355,7 @@ static void flood(const char *name, size_t total)
  * read in the time that a closing connection has. */
 static void shrink_other_end(const struct web *w, int bytes)
 {
-    struct sockaddr_in own = {0}, peer;
-    socklen_t len = sizeof(own);
-
-    assert_int_equal(getsockname(w->fd, (struct sockaddr *)&own, &len), 0);
-    for (int fd = 0; fd < 1024; fd++) {
-        len = sizeof(peer);
-        if (getpeername(fd, (struct sockaddr *)&peer, &len) == 0 &&
-            peer.sin_family == AF_INET && peer.sin_port == own.sin_port) {
-            setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
-        }
-    }
+    setsockopt(web_other_end(w), SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
 }
 
 /* One that does not read is told and closed, and another one beside it is

@@ -134,6 +134,23 @@ void web_close(struct web *web)
     web->buf = NULL;
 }
 
+int web_other_end(const struct web *web)
+{
+    struct sockaddr_in own = {0}, peer = {0};
+    socklen_t len = sizeof(own);
+
+    assert_int_equal(getsockname(web->fd, (struct sockaddr *)&own, &len), 0);
+    for (int fd = 0; fd < 1024; fd++) {
+        len = sizeof(peer);
+        if (getpeername(fd, (struct sockaddr *)&peer, &len) == 0 &&
+            peer.sin_family == AF_INET && peer.sin_port == own.sin_port) {
+            return fd;
+        }
+    }
+    fail_msg("the gateway has no socket for this connection");
+    return -1;
+}
+
 void web_send(struct web *web, const void *data, size_t len)
 {
     while (len > 0) {

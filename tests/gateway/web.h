@@ -56,6 +56,8 @@ struct web_frame {
 
 void web_open(struct web *web, int port);
 void web_close(struct web *web);
+/* Returns the gateway's socket of a connection that it has accepted. */
+int web_other_end(const struct web *web);
 void web_send(struct web *web, const void *data, size_t len);
 void web_say(struct web *web, const char *text);
 /* Read a whole HTTP answer into buf; returns its status. 0: closed instead. */
