@@ -832,14 +832,6 @@ static void check_reader(const struct reader *r, uint32_t length)
     total.streams_lost += err == HT_ENODEDOWN;
 }
 
-static bool keeps_a_stream(unsigned node)
-{
-    const struct hte_manager *manager = world.nodes[node].manager;
-
-    return manager->relays != NULL || manager->types->n.streams > 0 ||
-           manager->types->engaged.count > 0;
-}
-
 static void check_streams(void)
 {
     uint32_t lengths[DIARIES];
@@ -858,14 +850,16 @@ static void check_streams(void)
             check_reader(r, lengths[r->diary]);
         }
     }
+    /* A stream whose ticket was lost waits 10 s for its reader.  Those end
+     * first, so that all others must end as soon as their readers close. */
+    world_run(10000);
     close_readers();
     world_run(1000);
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
-        /* A stream whose ticket was lost waits 10 s for its reader. */
-        if (keeps_a_stream(i)) {
-            world_run(10000);
-        }
-        if (keeps_a_stream(i)) {
+        const struct hte_manager *manager = world.nodes[i].manager;
+
+        if (manager->relays != NULL || manager->types->n.streams > 0 ||
+            manager->types->engaged.count > 0) {
             sim_violation(world.sim, "n%u keeps a stream without a reader", i);
         }
     }
