@@ -614,7 +614,9 @@ static void crash_if_copy_is_old(unsigned diary)
     const struct hte_entity *e;
     Hardtack__Hub__Record *record;
 
-    if (node == SIM_NOBODY || world.nodes[node].manager->types == NULL) {
+    if (node == SIM_NOBODY || world_node(node) == NULL ||
+        world.nodes[node].manager == NULL ||
+        world.nodes[node].manager->types == NULL) {
         return;
     }
     e = hte_entity_find(world.nodes[node].manager->types,
@@ -850,8 +852,8 @@ static void check_streams(void)
             check_reader(r, lengths[r->diary]);
         }
     }
-    /* A stream whose ticket was lost waits 10 s for its reader.  Those end
-     * first, so that all others must end as soon as their readers close. */
+    /* A stream whose ticket was lost waits 10 s for its reader.  Such streams
+     * expire first, and all others must end as soon as their readers close. */
     world_run(10000);
     close_readers();
     world_run(1000);

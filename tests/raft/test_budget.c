@@ -148,7 +148,7 @@ TEST(test_full_disk_drops_old_log)
     m.machine.padding = 400 * KIB;
     member_start(&m, &config);
     /* With this setting, the log may outgrow the disk.  So the test waits for
-     * each snapshot, whose room further commands could take for good. */
+     * each snapshot, because further commands could fill the space for it. */
     for (uint64_t count = 1; count <= 2; count++) {
         write_commands(config.snapshot_after_bytes);
         WAIT_FOR(member_status(&m).snapshots >= count);
