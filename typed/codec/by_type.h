@@ -11,7 +11,14 @@
 #include "proto/member.h"
 #include "proto/pb.h"
 
+/* Without optimisation, the inlined copies share no room on the stack.  Each
+ * level of a message would take 25 KB, and a nested message would overflow the
+ * stack of a handler that waits. */
+#ifdef __OPTIMIZE__
 #define HTI_CODEC_INLINE static inline __attribute__((always_inline))
+#else
+#define HTI_CODEC_INLINE static inline
+#endif
 /* Keeps a long or rare step out of the loop over a message's fields, which
  * would otherwise run out of registers. */
 #define HTI_CODEC_APART static __attribute__((noinline))
