@@ -5,6 +5,7 @@
  * that it must give up. */
 #include "addons/entity/host/host.h"
 #include "addons/entity/send/send.h"
+#include "addons/entity/work/job.h"
 
 void hte_streams_set(struct hte_entity *e, uint64_t count)
 {
@@ -46,6 +47,16 @@ void hte_streams_note_question(struct hte_entity *e)
 void hte_streams_end_for_move(struct hte_entity *e)
 {
     if (e->shard->state == HTE_CLOSING && hte_entity_is_between_calls(e)) {
+        hte_entity_stop(e);
+    }
+}
+
+/* A job waits until all changes are stored, too.  The changes of calls cease by
+ * themselves, because no call begins meanwhile, so they end no stream. */
+void hte_streams_end_for_job(struct hte_entity *e)
+{
+    if (e->streams > 0 && e->job->version == 0 &&
+        hte_entity_is_between_calls(e)) {
         hte_entity_stop(e);
     }
 }
