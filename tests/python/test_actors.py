@@ -11,6 +11,7 @@ import socket
 import threading
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import InitVar, dataclass
+from unittest import mock
 
 import hardtack
 from hardtack import link
@@ -235,6 +236,32 @@ class Calls(Pair):
             await self.client.actor(ref, Probe).add(1)
         self.assertEqual(probe.seen, ["cancelled"])
 
+    async def test_the_clean_up_after_a_deadline_has_time_for_its_calls(self):
+        last, begun, left = self.client.spawn(Probe()), [], []
+
+        class Tidy(hardtack.Actor):
+            async def wait(self) -> None:
+                try:
+                    begun.append(True)
+                    await asyncio.Event().wait()
+                finally:
+                    left.append(await self.node.actor(last, Probe, timeout=5000).left())
+
+            async def follow(self) -> AsyncIterator[int]:
+                await self.wait()
+                yield 0
+
+        tidy = self.remote(Tidy(), timeout=0.2)
+        # With this much time, the result does not depend on the speed of the machine.
+        with mock.patch.object(link, "CLEAN_UP_SECONDS", 1000):
+            for ask in tidy.wait, lambda: anext(tidy.follow.stream()):
+                while not begun:
+                    with self.assertRaises((hardtack.Timeout, hardtack.Expired)):
+                        await ask()
+                await until(lambda: left)
+                self.assertAlmostEqual(left.pop(), 1000, delta=PATIENCE)
+                begun.clear()
+
     async def test_a_cancelled_task_cancels_its_call_along_a_chain(self):
         last = Probe()
         task = asyncio.create_task(self.remote(Probe(), timeout=math.inf).relay(self.client.spawn(last), "Wait"))
@@ -328,6 +355,37 @@ class Streams(Pair):
         del streams
         gc.collect()
         await until(lambda: probe.seen == ["closed"] * 70)
+
+    async def test_closing_a_stream_inside_a_task_group_is_no_fault(self):
+        closed = []
+
+        class Merger(hardtack.Actor):
+            async def follow(self, fails: bool) -> AsyncIterator[int]:
+                try:
+                    async with asyncio.TaskGroup() as group:
+                        group.create_task(self._feed(fails))
+                        while True:
+                            yield 1
+                finally:
+                    closed.append(fails)
+
+            async def _feed(self, fails):
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    if fails:
+                        raise KeyError("feed")
+
+        async def leave(fails):
+            async with contextlib.aclosing(self.remote(Merger()).follow.stream(fails)) as items:
+                await anext(items)
+            await until(lambda: fails in closed)
+
+        with self.assertNoLogs("hardtack", logging.ERROR):
+            await leave(False)
+        with self.assertLogs("hardtack", logging.ERROR) as logs:
+            await leave(True)
+        self.assertIn("KeyError: 'feed'", logs.output[0])
 
     async def test_the_end_of_the_actor_ends_the_stream(self):
         probe = Probe()
