@@ -97,7 +97,7 @@ def bad_code_changes_nothing(scene):
     node.logged("faulty loops")
     contains(node.run("upgrade", "shop", code=1).err, "another upgrade is under way")
     said = outcome(upgrade)[0]
-    contains(said, "it did not become ready within 4s")
+    contains(said, "it did not become ready within 4s (the setting drain)")
     contains(said, "loop (shop.so")
     os.unlink(scene.path("shop.so"))
     contains(node.run("upgrade", "shop", code=1).err, "No such file")
