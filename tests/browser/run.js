@@ -46,6 +46,8 @@ async function main() {
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM,
     args: process.getuid() === 0 ? ["--no-sandbox"] : [],
+    // Users' browsers keep a page for the button Back, and Playwright would turn that off.
+    ignoreDefaultArgs: ["--disable-back-forward-cache"],
   });
   const counts = { passed: 0, failed: 0, skipped: 0 };
   for (const [name, fn] of table) counts[await runOne(browser, name, fn)]++;
