@@ -19,6 +19,8 @@
 enum kind {
     PLAIN,
     PATH,
+    /* A Content-Security-Policy, whose parts are separated by semicolons. */
+    POLICY,
     FREE,
     /* Free text of Hardtack's own, which gets a warning if it looks wrong. */
     LITERAL,
@@ -36,6 +38,9 @@ static enum kind kind_of(const ht_section *section, const ht_setting *setting)
     }
     if (hti_setting_is_literal(setting)) {
         return LITERAL;
+    }
+    if (strcmp(form, "POLICY") == 0) {
+        return POLICY;
     }
     return setting->type == HT_SETTING_TEXT &&
                    hti_word("FILE DIRECTORY PATH", form, strcspn(form, " ")) !=
@@ -420,6 +425,33 @@ static ht_err store_path(struct hti_config_value *value,
     return err == HT_OK ? store_text(value, plain, field) : err;
 }
 
+/* ---- policies ----------------------------------------------------------- */
+
+/* Refuses an unquoted policy whose plain reading has ended at a semicolon.  The
+ * rest may be further directives, and the pages would lose their protection. */
+static ht_err check_policy(struct hti_config_value *value, const char *plain)
+{
+    const char *rest;
+    char *whole;
+
+    if (value->exact || plain[0] == '\0' || opening_quote(plain) != NULL ||
+        strcmp(plain, "none") == 0) {
+        return HT_OK;
+    }
+    whole = hti_arena_text(value->memory, value->text);
+    if (whole == NULL) {
+        return HT_ENOMEM;
+    }
+    whole[hti_text_plain(whole, strlen(whole))] = '\0';
+    whole = trim(whole);
+    rest = whole + strlen(plain);
+    return rest[strspn(rest, BLANKS)] == ';'
+               ? refuse(value, whole,
+                        "a semicolon after a space would begin a comment; put "
+                        "the policy in double quotes")
+               : HT_OK;
+}
+
 /* ---- any value ---------------------------------------------------------- */
 
 static ht_err
@@ -428,7 +460,11 @@ store(struct hti_config_value *value, char *literal, char *plain, void *base)
     const ht_setting *setting = value->setting;
     enum kind kind = kind_of(value->section, setting);
     char *field = (char *)base + setting->at;
+    ht_err err = kind == POLICY ? check_policy(value, plain) : HT_OK;
 
+    if (err != HT_OK) {
+        return err;
+    }
     if (setting->type == HT_SETTING_LIST) {
         return store_list(value, literal,
                           kind == PLAIN && !value->exact ? plain : NULL, field);

@@ -10,6 +10,7 @@
  *
  *   numbers, keywords, names, lists   plain
  *   paths                             plain, unless the literal path exists
+ *   a Content-Security-Policy         plain; " ;" in it needs quotes
  *   free text                         literal
  *
  * Free text is any text or list in a section that the application defines, and

@@ -443,6 +443,44 @@ TEST(test_a_gateway)
     ht_config_free(c.file);
 }
 
+#define POLICY "[gateway]\nport = 1\npage_policy = "
+
+TEST(test_a_policy_keeps_its_semicolons)
+{
+    static const char *const cases[][2] = {
+        {POLICY "a 'self'; b;", "a 'self'; b;"},
+        {POLICY "\"a 'self' ; b\" ; comment", "a 'self' ; b"},
+        {POLICY "a; b # one ; two", "a; b"},
+        {POLICY "none ; comment", "none"},
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct config c = parse_ok(cases[i][0]);
+
+        assert_string_equal(c.gateway->page_policy, cases[i][1]);
+        CHECK_OK(ht_config_set(c.file, "gateway", "page_policy", "c ; d"));
+        assert_string_equal(c.gateway->page_policy, "c ; d");
+        ht_config_free(c.file);
+    }
+}
+
+TEST(test_a_policy_is_not_cut_at_a_semicolon)
+{
+    static const char *const cases[] = {
+        POLICY "a ; b", POLICY "a\t; b", POLICY "a; b 'none'  ;c",
+        POLICY "a\u00a0; b", POLICY "\u200b a \u200b; b"};
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        ht_config_file *file;
+
+        CHECK_OK(hti_config_new("t.conf", parts, &file));
+        CHECK_ERR(hti_config_parse(file, cases[i], strlen(cases[i])),
+                  HT_ECONFIG);
+        assert_non_null(strstr(ht_start_error(), "policy in double quotes"));
+        ht_config_free(file);
+    }
+}
+
 TEST(test_many_parts_and_settings)
 {
     enum { MANY = 100 };
