@@ -355,7 +355,7 @@ TEST(test_a_cancelled_post_to_an_unreadable_entity_is_not_stuck)
     world.type.storage = &way_storage;
     world_start();
     way_put_record(B, &MESSAGE(Hardtack__Hub__Record, hardtack__hub__record,
-                               .format = HTE_FORMAT + 1)
+                               .format = HTE_FORMAT_NEWEST + 1)
                            ->base);
     post(POSTING(.deed = FAILING(0), .to = TEXT(B)));
     world_run(130000);

@@ -22,6 +22,8 @@ static void use_built_in_storage(struct hte_type *type)
         manager->config.alone ? manager->memory : manager->store;
     type->abilities = hte_abilities_of(type->spec.storage);
     type->abilities.own = false;
+    type->abilities.rows =
+        manager->config.alone ? &hte_memory_rows : &hte_kv_rows;
 }
 
 static struct hte_abilities use_assigned_storage(struct hte_type *type)

@@ -8,12 +8,13 @@
 
 #include <hardtack/entity.h>
 
-#include "addons/entity/storage/removal.h"
+#include "addons/entity/storage/rows.h"
 #include "addons/store/kv/request/system_keys.h"
 
 /* This storage keeps records in memory.  Its argument comes from
  * hte_memory_new(), and only one actor at a time may use it. */
 extern const ht_entity_storage hte_memory_storage;
+extern const struct hte_rows_storage hte_memory_rows;
 void *hte_memory_new(void); /* NULL without memory */
 void hte_memory_free(void *memory);
 
@@ -21,6 +22,7 @@ void hte_memory_free(void *memory);
  * argument.  A fencing token is valid while it equals the revision of the
  * shard's key. */
 extern const ht_entity_storage hte_kv_storage;
+extern const struct hte_rows_storage hte_kv_rows;
 /* What the key `storage` of a type says if its entities are in the store. */
 #define HTE_STORE_IDENTITY "store"
 
@@ -29,6 +31,8 @@ struct hte_abilities {
     bool own; /* the program has brought it */
     bool append, check, list;
     bool remove; /* never for a storage that runs in a subprocess */
+    /* This is NULL if the storage keeps no rows, or runs in a subprocess. */
+    const struct hte_rows_storage *rows;
 };
 
 static inline struct hte_abilities
@@ -42,6 +46,10 @@ hte_abilities_of(const ht_entity_storage *storage)
         abilities.list = storage->list != NULL;
         abilities.remove =
             storage->more != NULL && storage->more->of == storage;
+    }
+    if (abilities.remove && storage->more->remove == storage->more->forgotten) {
+        abilities.rows =
+            &((const struct hte_more_with_rows *)storage->more)->rows;
     }
     return abilities;
 }
