@@ -30,7 +30,8 @@
 
 /* The batcher of a statement has that statement's number, but checks, lists
  * and marks share the batcher of HTP_DUE: none of them waits for a row, and all
- * are rare.  Deletions may wait, and share the batcher of HTP_REPLACE. */
+ * are rare.  Deletions may wait, and share the batcher of HTP_REPLACE.  The
+ * statements for rows share the batchers of those for records. */
 enum { HTP_ALONE = HTP_CHECK, HTP_BATCHERS };
 
 struct htp_request {

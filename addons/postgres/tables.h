@@ -55,6 +55,8 @@ HT_MUSTUSE ht_err htp_tables_make(struct htp_session *session);
 /* Makes the table hardtack_state and the view hardtack_stale, unless they
  * exist. */
 HT_MUSTUSE ht_err htp_tables_make_copies(struct htp_session *session);
+/* Creates the table of rows if it is missing, and if the role may do so. */
+HT_MUSTUSE ht_err htp_tables_make_rows(struct htp_session *session);
 
 /* Reads the label.  HT_ECONFIG: there is none, the format is newer than ours,
  * or the identity is not the expected one.  An empty text expects any. */

@@ -37,9 +37,9 @@ extern HT_API const ht_part ht_postgres_part;
  * conninfo is a libpq connection string or URI, and is copied.
  *
  * The function creates the tables hardtack_shard, hardtack_entity and
- * hardtack_piece if they do not exist.  The node uses exactly these tables
- * until it ends.  It opens up to seven connections for the type, and reconnects
- * when a connection is lost.
+ * hardtack_piece if they do not exist, and hardtack_row if it may.  The node
+ * uses exactly these tables until it ends.  It opens up to seven connections
+ * for the type, and reconnects when a connection is lost.
  *
  * Do not call it from an actor.  It blocks until the server has answered, for
  * at most 20 seconds plus the connect_timeout (5 seconds by default) of each

@@ -133,6 +133,8 @@ static void take_error(struct htp_session *session, const PGresult *result)
         (void)lose(session);
     } else if (session->err == HT_OK) {
         note_failure(session, outcome_of(state), text);
+        session->lacks_access =
+            strcmp(state, "42P01") == 0 || strcmp(state, "42501") == 0;
     }
 }
 
@@ -242,6 +244,7 @@ static void begin(struct htp_session *session, bool queued)
 {
     htp_session_forget(session);
     session->err = HT_OK;
+    session->lacks_access = false;
     session->running = true;
     if (queued && PQpipelineSync(session->conn)) {
         flush(session);
