@@ -80,6 +80,27 @@ async def main():
 
 asyncio.run(main())
 """
+PIPELINE = """
+import asyncio, hardtack
+
+class Worker(hardtack.Actor):
+    @hardtack.cast
+    async def do(self) -> None:
+        await asyncio.Event().wait()
+
+class Front(hardtack.Actor):
+    async def add(self, jobs: int) -> None:
+        worker = self.node.actor(self.node.spawn(Worker(), link=True), Worker)
+        for _ in range(jobs):
+            await worker.do.cast()
+
+async def main():
+    async with hardtack.Node() as node:
+        node.offer(Front)
+        await node.serve()
+
+asyncio.run(main())
+"""
 CONFIGURATION = """
 [listen here]
 address = 127.0.0.1
@@ -92,13 +113,13 @@ probation = off
 
 
 class Subprocess(Case):
-    async def test_restarts_and_upgrades(self):
-        work = folder()
-        (work / "program.py").write_text("VERSION = 1" + PROGRAM)
+    async def start(self, work, program):
+        """Returns the parent's process, and a node that is connected to it."""
+        (work / "program.py").write_text(program)
         (work / "conf").touch(0o600)
         (work / "conf").write_text(CONFIGURATION.format(python=sys.executable))
         log = self.enterContext((work / "log").open("w"))
-        await self.process(
+        parent = await self.process(
             *("sh", "-c", 'ulimit -c 0 && exec "$@"', "sh", CLI, "start", "-c", "conf", "--name", "parent"),
             *("--cookie-file", COOKIE, "--socket", work / "socket", "--port-file", "port", "--threads", "1"),
             *("--kv-directory", "data", "--kv-bootstrap"),
@@ -108,7 +129,28 @@ class Subprocess(Case):
             stderr=log,
         )
         port = await until(lambda: (work / "port").exists() and (work / "port").read_text().strip())
-        node = await self.node(peers=[f"127.0.0.1:{port}"])
+        return parent, await self.node(peers=[f"127.0.0.1:{port}"])
+
+    async def test_a_stop_logs_the_casts_of_a_linked_worker(self):
+        class Front(hardtack.Actor):
+            def add(self, jobs: int) -> None:
+                pass
+
+        work = folder()
+        parent, node = await self.start(work, PIPELINE)
+        supervisor = await node.supervise(hardtack.RemoteChild("front", id="front"))
+        front = node.actor(await supervisor.child("front", timeout=PATIENCE), timeout=PATIENCE)
+        node.offer(Front)  # The child moves only if another node offers its kind.
+        await front.add(jobs=3)
+        await front.add(jobs=0)
+        parent.terminate()
+        await parent.wait()
+        [cut] = [line for line in (work / "log").read_text().splitlines() if "HT-NODE-CUT" in line]
+        self.assertRegex(cut, r"pid=\d+ messages=3")
+
+    async def test_restarts_and_upgrades(self):
+        work = folder()
+        _, node = await self.start(work, "VERSION = 1" + PROGRAM)
         await until(lambda: node.members("clerks"))
         clerk, tally = node.actor("clerk", timeout=PATIENCE), node.entity("tally", "t", timeout=PATIENCE)
         self.assertEqual([item["value"] async for item in clerk.Count.stream()], [0, 1, 2])
