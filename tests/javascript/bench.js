@@ -33,6 +33,16 @@ export async function shell(cwd, program, ...args) {
   }
 }
 
+/** Returns connect() of a copy of the client that sees these values instead of the globals, so that no other case is affected. */
+export async function connectWith(globals) {
+  const names = Object.keys(globals).join();
+  const source = `let ${names}; export const replace = (values) => ({ ${names} } = values); // ${Math.random()}\n` +
+    fs.readFileSync(path.join(ROOT, "bindings/js/hardtack.js"), "utf8");
+  const copy = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+  copy.replace(globals);
+  return copy.connect;
+}
+
 /** A TCP proxy in front of a gateway. */
 class Cable {
   ends = new Set();
@@ -106,7 +116,7 @@ export class Bench extends Scene {
    * Returns a client of nodes or cables.  It has the arrays `sent`, `got` and `statuses`, and passes each
    * message that it receives through `rewrite`.
    */
-  client(gateways, { rewrite = (message) => message, ...options } = {}) {
+  client(gateways, { rewrite = (message) => message, connect: open = connect, ...options } = {}) {
     const sent = [];
     const got = [];
     const statuses = [];
@@ -122,7 +132,7 @@ export class Bench extends Scene {
         return super.emit(event, Buffer.from(JSON.stringify(got.at(-1))), false);
       }
     }
-    const ht = connect([gateways].flat().map((gateway) => gateway.ws), { WebSocket: Recorded, timeout: PATIENT_MS, ping: PATIENT_MS, ...options });
+    const ht = open([gateways].flat().map((gateway) => gateway.ws), { WebSocket: Recorded, timeout: PATIENT_MS, ping: PATIENT_MS, ...options });
     ht.onstatus = (status) => statuses.push(status);
     this.also(() => ht.close());
     return Object.assign(ht, { sent, got, statuses, tries: (method) => sent.filter((message) => message.method === method) });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { connect, HardtackError } from "../../bindings/js/hardtack.js";
-import { failure, hanging, next, online, range, times, until, WebSocket } from "./bench.js";
+import { connectWith, failure, hanging, next, online, range, times, until, WebSocket } from "./bench.js";
 
 /** Makes the next calls of Count fail with a code.  An actor cannot send every code, so the real gateway's error is renamed. */
 async function failing(bench, node, code, count, options, to = "lab") {
@@ -111,6 +111,24 @@ export default {
     const answer = await fetch(`http://127.0.0.1:${node.gateway}/call/device/lamp/Desire?age_ms=100000`, { method: "POST", headers: { "Idempotency-Key": error.key } });
     assert.match((await answer.json()).error.reason, /may have been done/);
     assert.equal((await ht.call("device/lamp", "Desire")).change_count, "302");
+  },
+
+  async "table: the age of a repetition counts a sleep, and not a date that is set back"(bench) {
+    const node = await bench.gateway();
+    const HOUR = 3600e3;
+    for (const [step, least] of [[HOUR, HOUR], [-HOUR, 5000], [2000 * HOUR, 2 ** 32 - 1]]) {
+      const codes = ["HT_ENODEDOWN"];
+      const date = { offset: 0, now: () => Date.now() + date.offset };
+      const rewrite = (message) => {
+        if (message.type !== "reply" || codes.length === 0) return message;
+        date.offset = step;
+        return { type: "error", msg_id: message.msg_id, code: codes.shift() };
+      };
+      const ht = bench.client(node, { rewrite, connect: await connectWith({ Date: date }) });
+      const options = step < 0 ? { key: "own", age: least } : {};
+      assert.equal((await ht.call(`device/${step}`, "Desire", {}, options)).change_count, "1");
+      assert.ok(ht.tries("Desire").at(-1).age_ms >= least);
+    }
   },
 
   async "table: a gateway that does not know ages gets none"(bench) {

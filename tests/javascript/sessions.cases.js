@@ -2,7 +2,7 @@
 // Cuts, failover, drain and tokens.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { failure, hanging, next, online, range, ROOT, shell, times, until } from "./bench.js";
+import { connectWith, failure, hanging, next, online, range, ROOT, shell, times, until } from "./bench.js";
 
 const FAST = "messages_per_second = 100000\n";
 const sessions = (ht) => ht.statuses.filter((status) => status.resumed === false).length;
@@ -86,6 +86,38 @@ export default {
     cable.freeze();
     assert.equal((await ht.call("lab", "Count")).count, 1);
     assert.ok(ht.statuses.some((status) => /two pings/.test(status.error?.reason)));
+    assert.equal(sessions(ht), 1);
+  },
+
+  async "resume: the interval of pings doubles after a silent cut only if the next answer is slow"(bench) {
+    const cable = await bench.cable(await bench.gateway());
+    const ping = 1e6;
+    let watch;
+    let delay = 0;
+    let offset = 0;
+    // The case fires the timer of the pings itself, and makes a pong slow by advancing the client's clock.
+    const connect = await connectWith({
+      performance: { now: () => performance.now() + offset },
+      setTimeout(tick, ms) {
+        if (ms >= ping) watch = { tick, ms };
+        return setTimeout(tick, ms);
+      },
+    });
+    const rewrite = (message) => {
+      if (message.type === "pong") offset += delay;
+      return message;
+    };
+    const ht = bench.client(cable, { ping, connect, rewrite });
+    await online(ht);
+    const intervals = [];
+    for (delay of [0, 0, ping, 0]) {
+      cable.freeze();
+      while (ht.status.state === "online") watch.tick();
+      await online(ht);
+      await ht.call("lab", "Look");
+      intervals.push(watch.ms / ping);
+    }
+    assert.deepEqual(intervals, [1, 1, 2, 2]);
     assert.equal(sessions(ht), 1);
   },
 
