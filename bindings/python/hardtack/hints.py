@@ -94,6 +94,11 @@ def _evaluate(hints: dict[str, Any], cls: type, module: dict[str, Any], variable
     return typing.get_type_hints(type("Hints", (), {"__annotations__": hints}), module, scope, include_extras=True)
 
 
+def evaluate(hint: Any, cls: type) -> Any:
+    """Evaluates a hint that stands in the body of a class, but is no annotation."""
+    return _evaluate({"hint": hint}, cls, getattr(sys.modules.get(cls.__module__), "__dict__", {}), {})["hint"]
+
+
 def _is_class_variable(hint: Any) -> bool:
     if isinstance(hint, str):
         return _CLASS_VARIABLE.match(hint) is not None

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decodes the pages of an entity's rows, and applies to them the changes that the node has not seen yet.
+
+A handler's changes leave only with its answer.  The keys here are whole: they begin with the name of their table.
+"""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from . import _native
+
+PAGE_MAX = 1000
+# These effects change rows.  FORGET has the empty key, so it works like a clearing of all tables.
+_CLEARINGS = (_native.ROW_CLEAR, _native.FORGET)
+CHANGES = (_native.ROW_PUT, _native.ROW_DELETE, *_CLEARINGS)
+_MARK, _LENGTH_BYTES = 4, 4  # see addons/entity/base/row.h
+
+
+class Range(NamedTuple):
+    """This is ht_entity_range.  An empty bound excludes nothing."""
+
+    prefix: str
+    after: str
+    before: str
+    limit: int
+    reverse: bool
+
+    def has(self, key: str) -> bool:
+        return key.startswith(self.prefix) and self.after < key and (not self.before or key < self.before)
+
+
+class Page(NamedTuple):
+    rows: dict[str, bytes]  # They have no order, and may be more or fewer than the range's limit.
+    rest: Range | None  # the part of the range that the page does not cover
+
+
+def select(wanted: Range, effects: Iterable["_native._Effect"]) -> list["_native._Effect"]:
+    """Returns the effects that can change a row of the range."""
+    return [
+        effect
+        for effect in effects
+        if effect[0] in CHANGES
+        and (
+            effect[3].startswith(wanted.prefix) or wanted.prefix.startswith(effect[3])
+            if effect[0] in _CLEARINGS
+            else wanted.has(effect[3])
+        )
+    ]
+
+
+def rows_needed(wanted: Range, changes: list["_native._Effect"]) -> int:
+    """Returns how many rows to ask the node for.  A small page would need a round trip for every few removed rows."""
+    if any(change[0] in _CLEARINGS and wanted.prefix.startswith(change[3]) for change in changes):
+        return 0
+    return PAGE_MAX if any(change[0] != _native.ROW_PUT for change in changes) else min(wanted.limit, PAGE_MAX)
+
+
+def _decode(wanted: Range, data: bytes) -> Page:
+    rows: dict[str, bytes] = {}
+    at = 0
+    while at < len(data):
+        key_end = data.index(0, at + 1)
+        key, value_at = data[at + 1 : key_end].decode(), key_end + 1 + _LENGTH_BYTES
+        if data[at] == _MARK:
+            return Page(rows, wanted._replace(before=key) if wanted.reverse else wanted._replace(after=key))
+        at = value_at + int.from_bytes(data[key_end + 1 : value_at], "little")
+        rows[key] = data[value_at:at]
+    return Page(rows, None)
+
+
+def merge(wanted: Range, data: bytes, changes: list["_native._Effect"]) -> Page:
+    """Returns the node's page with the changes of select() applied.  A put beyond its end is left to a later page."""
+    rows, rest = _decode(wanted, data)
+    for change in changes:
+        kind, value, key = change[0], change[2], change[3]
+        if kind in _CLEARINGS:
+            rows = {other: kept for other, kept in rows.items() if not other.startswith(key)}
+        elif kind == _native.ROW_DELETE:
+            rows.pop(key, None)
+        elif rest is None or not rest.has(key):
+            rows[key] = value
+    return Page(rows, rest)
