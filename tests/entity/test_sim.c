@@ -11,11 +11,6 @@
  * Some posts have limits, and a handler that fails at first.  Of such a post,
  * either the entry or that of its `otherwise` must be written, and never both.
  *
- * Readers follow the diaries through streams, and open them again where they
- * have ended.  Each item names an entry and its place, so it is checked like an
- * answer.  In the end every open stream must still deliver, and nothing may be
- * left when its reader has gone.
- *
  * In every seventh seed, the store's log is a table of a database.
  *
  * In some seeds the store or the other storage goes back to a backup while
@@ -25,12 +20,9 @@
 
 #include <inttypes.h>
 
-#include "tests/entity/world.h"
+#include "tests/entity/seeded.h"
 
-#define DIARIES       6
-#define OPS_MAX       WORLD_ENTRIES
 #define COPIES_MAX    200
-#define READERS_MAX   400
 #define FAULTS_MS     24000
 #define DAY_MS        UINT64_C(86400000)
 #define TODAY_MS      (20000 * DAY_MS)
@@ -39,9 +31,6 @@
 #define ISOLATED_SEED 9 /* and the next one, which is calm */
 #define BACKUP_MS     6000
 #define RESTORE_MS    12000
-
-static char names[DIARIES][8] = {"diary/a", "diary/b", "diary/c",
-                                 "diary/d", "diary/e", "diary/f"};
 
 /* These pass a post on and forget themselves, so their records come and go. */
 #define RELAYS 256
@@ -61,46 +50,9 @@ static struct op {
     char key[12];
     /* Where the backup and the restore stood when it began, and when it ended.
      */
-    enum stage { BEFORE_BACKUP, AT_BACKUP, BACKED_UP, RESTORED } began, ended;
+    enum stage began, ended;
     bool early; /* it began before all hosts had to know of the restore */
 } ops[OPS_MAX];
-
-static struct reader {
-    struct world_reader is;
-    unsigned diary;
-    uint64_t incarnation;
-    uint32_t after; /* the entries that it has skipped */
-    bool was_renewed;
-} readers[READERS_MAX];
-
-/* The entry that readers have seen at each place of each diary; 0: none. */
-static uint32_t seen[DIARIES][OPS_MAX + 1];
-
-static struct run {
-    uint32_t count, copies, readers, answered[DIARIES];
-    /* One node at a time joins, leaves or is killed: no call may fail. */
-    bool calm;
-    /* The storage returns old copies.  No host can notice that before it
-     * writes, so reads may be old, and posts to others might be sent twice. But
-     * no change may be lost or done twice. */
-    bool stale;
-    bool leaving[SIM_NODES_MAX];
-    /* A backup is restored, and the diaries go back with it.  If only the store
-     * goes back and the diaries are in the other storage, the stage stays. */
-    bool restores, loses;
-    enum stage stage;
-} run;
-
-static struct {
-    uint64_t answered, failed, posts, given_up, copies, repeated, cancelled,
-        told, pieces, process_crashes, upgrades, restores, undone, signature;
-    uint64_t deleted, items, streams_lost, streams_kept;
-} total;
-
-static unsigned below(unsigned n)
-{
-    return sim_below(world.sim, n);
-}
 
 static void expect(bool holds, const struct op *op, const char *otherwise)
 {
@@ -264,84 +216,6 @@ static void cancel_one(void)
     if (op != ops && has_caller(op) && world_node(op->node) != NULL) {
         sim_note(world.sim, "op %td: cancel", op - ops);
         world_cancel(op->node, &op->call);
-    }
-}
-
-/* ---- readers ------------------------------------------------------------ */
-
-static void expect_of(bool holds, const struct reader *r, const char *otherwise)
-{
-    if (!holds) {
-        sim_violation(world.sim, "reader %td of n%u at %s %s (%s %s)",
-                      r - readers, r->is.node, names[r->diary], otherwise,
-                      ht_errname(r->is.err), r->is.reason);
-    }
-}
-
-/* A restore may take back what a reader has seen since the backup. */
-static void on_item(struct world_reader *is)
-{
-    const struct reader *r = (struct reader *)is;
-    uint32_t *entry = &seen[r->diary][is->page.count];
-
-    sim_note(world.sim, "reader %td: %u", r - readers, is->page.count);
-    expect_of(is->page.count == r->after + is->items, r, "has a gap");
-    if (run.stage == BEFORE_BACKUP) {
-        expect_of(*entry == 0 || *entry == is->page.last, r,
-                  "contradicts an earlier item");
-        *entry = is->page.last;
-    }
-    total.items++;
-}
-
-static bool has_node(const struct reader *r)
-{
-    return world_node(r->is.node) != NULL &&
-           r->incarnation == world.sim->nodes[r->is.node].incarnation;
-}
-
-static void open_reader(unsigned node, unsigned diary, uint32_t after)
-{
-    struct reader *r = &readers[run.readers];
-
-    if (run.readers == READERS_MAX || world_node(node) == NULL ||
-        run.leaving[node]) {
-        return;
-    }
-    *r = (struct reader){.is = {.name = names[diary],
-                                .is_stuck = below(8) == 0,
-                                .on_item = on_item},
-                         .diary = diary,
-                         .incarnation = world.sim->nodes[node].incarnation,
-                         .after = after};
-    sim_note(world.sim, "reader %u: n%u to %s", run.readers++, node,
-             names[diary]);
-    world_open(node, &r->is, FOLLOWING(.after = after));
-}
-
-/* A reader comes, goes, or opens the stream again that it has lost. */
-static void change_readers(void)
-{
-    uint32_t back = 1 + below(12);
-    struct reader *r =
-        run.readers >= back ? &readers[run.readers - back] : NULL;
-
-    if (r == NULL || !has_node(r) || r->was_renewed) {
-        open_reader(below(sim_nodes(world.sim)), below(DIARIES), 0);
-    } else if (r->is.ended) {
-        r->was_renewed = true;
-        open_reader(r->is.node, r->diary, r->after + r->is.items);
-    } else if (below(4) == 0) {
-        world_close(&r->is);
-    }
-}
-
-static void close_readers(void)
-{
-    for (struct reader *r = readers; r < readers + run.readers; r++) {
-        if (has_node(r)) {
-            world_close(&r->is);
-        }
     }
 }
 
@@ -518,7 +392,7 @@ static void choose_world(uint64_t seed, bool trace)
             .seed = seed, .nodes = 2 + (unsigned)(seed % 3), .trace = trace});
     }
     relayed = 0;
-    memset(seen, 0, sizeof(seen));
+    forget_items();
     world.type.streams = 1;
     world.renew_ms = 600;
     world.delay_ms = below(30);
@@ -782,88 +656,6 @@ static void check_memory(unsigned diary, const Book *book)
         sim_violation(world.sim, "%s answers %u, but %zu are stored (%s)",
                       names[diary], read.page.count, book->n_entries,
                       read.reason);
-    }
-}
-
-static void check_items(unsigned diary, const Book *book)
-{
-    for (uint32_t place = 1; place <= OPS_MAX; place++) {
-        uint32_t entry = seen[diary][place];
-
-        if (entry != 0 &&
-            (place > book->n_entries || book->entries[place - 1] != entry)) {
-            sim_violation(world.sim,
-                          "an item of %s has shown %u, which is lost",
-                          names[diary], entry);
-        }
-    }
-}
-
-/* Appends an entry that is no op, and returns the length of the diary. */
-static uint32_t write_last(unsigned diary)
-{
-    static struct world_call write;
-
-    write = (struct world_call){.name = names[diary], .timeout_ms = 60000};
-    world_call(0, &write, DEED(.entry = OPS_MAX - 1));
-    while (!write.ended) {
-        world_run(20);
-    }
-    if (write.err != HT_OK) {
-        sim_violation(world.sim, "%s takes no last entry: %s", names[diary],
-                      write.reason);
-    }
-    return write.page.count;
-}
-
-/* The opening may fail as any call does.  Later, only a loss or a lack of room
- * ends a stream. */
-static void check_reader(const struct reader *r, uint32_t length)
-{
-    ht_err err = r->is.err;
-
-    if (!r->is.ended) {
-        expect_of(r->after + r->is.items >= length, r, "hangs in silence");
-        total.streams_kept++;
-        return;
-    }
-    expect_of(err == HT_ENODEDOWN || err == HT_ECANCELLED ||
-                  (!run.calm && r->is.items == 0 && err != HT_ECLOSED &&
-                   err != HT_ENOPROC),
-              r, "has the wrong end");
-    total.streams_lost += err == HT_ENODEDOWN;
-}
-
-static void check_streams(void)
-{
-    uint32_t lengths[DIARIES];
-
-    for (struct reader *r = readers; r < readers + run.readers; r++) {
-        if (has_node(r)) {
-            world_unstick(&r->is);
-        }
-    }
-    for (unsigned d = 0; d < DIARIES; d++) {
-        lengths[d] = write_last(d);
-    }
-    world_run(3000);
-    for (struct reader *r = readers; r < readers + run.readers; r++) {
-        if (has_node(r)) {
-            check_reader(r, lengths[r->diary]);
-        }
-    }
-    /* A stream whose ticket was lost waits 10 s for its reader.  Such streams
-     * expire first, and all others must end as soon as their readers close. */
-    world_run(10000);
-    close_readers();
-    world_run(1000);
-    for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
-        const struct hte_manager *manager = world.nodes[i].manager;
-
-        if (manager->relays != NULL || manager->types->n.streams > 0 ||
-            manager->types->engaged.count > 0) {
-            sim_violation(world.sim, "n%u keeps a stream without a reader", i);
-        }
     }
 }
 
