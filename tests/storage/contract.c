@@ -43,7 +43,19 @@ static void in_turn(ht_actor *self, void *arg)
     ht_entity_record record = request->record;
     void *own = strcmp(shard.type, TYPE) == 0 ? subject.arg : subject.other_arg;
 
+    if (request->changes.len > 0) {
+        subject.rows->write(own, self, &shard,
+                            &(struct hte_rows_write){record,
+                                                     request->kind == APPEND,
+                                                     request->changes},
+                            on_done, arg);
+        return;
+    }
     switch (request->kind) {
+    case ROWS:
+        subject.rows->read(own, self, shard.type, record.id, &request->range,
+                           on_done, arg);
+        break;
     case OPEN:
         storage->open(own, self, &shard, on_done, arg);
         break;
@@ -113,7 +125,7 @@ ht_err open_shard(ht_entity_shard shard)
     return run(&(struct request){.kind = OPEN, .shard = shard});
 }
 
-static ht_entity_shard taken_over(ht_entity_shard shard)
+ht_entity_shard taken_over(ht_entity_shard shard)
 {
     shard.token = subject.new_token != NULL ? subject.new_token(&shard)
                                             : shard.token + (1ull << 32);
@@ -606,6 +618,7 @@ int contract_run(const char *name)
 
     contract_begin();
     return cmocka_run_group_tests_name(name, tests, NULL, NULL) +
+           contract_run_rows(name) +
            (subject.storage->list != NULL
                 ? cmocka_run_group_tests_name(name, with_list, NULL, NULL)
                 : 0) +

@@ -8,7 +8,7 @@
 
 #include <hardtack/entity.h>
 
-#include "addons/entity/storage/removal.h"
+#include "addons/entity/storage/storage.h"
 #include "tests/node/fixture.h"
 
 /* The storage must take these types. */
@@ -21,6 +21,7 @@ extern struct subject {
     void *arg, *other_arg; /* for the two types */
     /* Gives the shard to a new owner.  NULL: any greater number is a token. */
     uint64_t (*new_token)(const ht_entity_shard *shard);
+    const struct hte_rows_storage *rows;
 } subject;
 
 /* Returns how many tests have failed. */
@@ -42,10 +43,13 @@ struct request {
         CHECK,
         LIST,
         REMOVE,
-        FORGOTTEN
+        FORGOTTEN,
+        ROWS
     } kind;
     ht_entity_shard shard;
     ht_entity_record record; /* READ: its id; DUE: its due_ms */
+    ht_bytes changes;        /* of rows, for WRITE and APPEND */
+    struct hte_range range;  /* for ROWS */
 
     atomic_int answers;
     ht_err err;
@@ -66,6 +70,8 @@ void check_written(struct request *request, ht_err expected);
 
 /* A shard that no test has used, opened. */
 ht_entity_shard new_shard(void);
+/* Returns the shard with a new token, opened. */
+ht_entity_shard taken_over(ht_entity_shard shard);
 ht_err open_shard(ht_entity_shard shard);
 struct request write_of(ht_entity_shard shard,
                         const char *id,
@@ -83,5 +89,45 @@ void check_read(ht_entity_shard shard,
                 const char *id,
                 uint64_t number,
                 const char *text);
+
+/* ---- contract_rows.c ---------------------------------------------------- */
+
+int contract_run_rows(const char *name);
+
+#define PUT(key, text)                                                         \
+    {                                                                          \
+        HTE_ROW_PUT, key,                                                      \
+        {                                                                      \
+            text, sizeof(text) - 1                                             \
+        }                                                                      \
+    }
+#define DELETE(key)                                                            \
+    {                                                                          \
+        HTE_ROW_DELETE, key,                                                   \
+        {                                                                      \
+            0                                                                  \
+        }                                                                      \
+    }
+#define CLEAR(prefix)                                                          \
+    {                                                                          \
+        HTE_ROW_CLEAR, prefix,                                                 \
+        {                                                                      \
+            0                                                                  \
+        }                                                                      \
+    }
+#define ALL_ROWS ((struct hte_range){"", "", HT_ENTITY_PAGE_MAX, false})
+
+/* Works like check_write(), with changes of rows.  Returns whether the storage
+ * has reported a finished clearing. */
+#define CHANGE(write, expected, ...)                                           \
+    check_changes(write, expected, (struct hte_row[]){__VA_ARGS__, {0}})
+bool check_changes(struct request write,
+                   ht_err expected,
+                   const struct hte_row *changes);
+/* expected has "KEY=VALUE " for each row, but ends with "+" if more follow. */
+void check_rows(ht_entity_shard shard,
+                const char *id,
+                struct hte_range range,
+                const char *expected);
 
 #endif /* TESTS_STORAGE_CONTRACT_H */

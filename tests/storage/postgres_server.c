@@ -146,6 +146,7 @@ ht_err subject_add(const char *type, const char *format, ...)
     err = ht_entity_postgres(subject.node, conninfo, &spec);
     if (err == HT_OK) {
         subject.storage = spec.storage;
+        subject.rows = hte_abilities_of(spec.storage).rows;
     }
     return err;
 }

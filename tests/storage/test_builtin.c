@@ -25,9 +25,11 @@ int main(void)
 
     cluster_start(&cluster, 1);
     node = cluster.members[0].node;
-    subject = (struct subject){node, &hte_memory_storage, memory, other, NULL};
+    subject = (struct subject){node, &hte_memory_storage, memory, other,
+                               NULL, &hte_memory_rows};
     failed = contract_run("memory");
-    subject = (struct subject){node, &hte_kv_storage, store, store, put_owner};
+    subject = (struct subject){node,  &hte_kv_storage, store,
+                               store, put_owner,       &hte_kv_rows};
     failed += contract_run("store");
     cluster_stop(&cluster);
     hte_memory_free(memory);

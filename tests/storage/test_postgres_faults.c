@@ -149,6 +149,59 @@ TEST(test_tables_of_0_2_0_work_with_its_rights)
     CHECK(sql(admin, "SELECT FROM hardtack_shard" LABEL " AND token = 1") == 1);
 }
 
+#define ROW_COLUMNS                                                            \
+    " (type text COLLATE \"C\", id text COLLATE \"C\", key bytea,"             \
+    "  data bytea NOT NULL, PRIMARY KEY (id, type, key))"
+
+/* The path also leads to the table of another installation. */
+TEST(test_rows_are_refused_without_their_own_table_and_rights)
+{
+    struct request write;
+
+    make_old_tables();
+    sql(admin, "CREATE SCHEMA theirs; GRANT USAGE ON SCHEMA theirs TO shop;"
+               "CREATE TABLE theirs.hardtack_row" ROW_COLUMNS ";"
+               "GRANT ALL ON theirs.hardtack_row TO shop");
+    write = write_of(begin("user=shop options=-csearch_path=public,theirs"),
+                     "x", 1, "one");
+    write.changes = (ht_bytes){"\1k\0\0\0\0\0", 7};
+    check_fails(write, HT_EARGS, "public.hardtack_row");
+    sql(admin,
+        "DROP SCHEMA theirs CASCADE; CREATE TABLE hardtack_row" ROW_COLUMNS);
+    check_write(write_of(write.shard, "x", 1, "one"), HT_OK);
+    write.record.number++;
+    check_fails(write, HT_EARGS, "permission denied");
+    check_read(write.shard, "x", 1, "one");
+    sql(admin, "GRANT SELECT, INSERT, UPDATE, DELETE ON hardtack_row TO shop");
+    CHANGE(write, HT_OK, PUT("k", "v"));
+    check_rows(write.shard, "x", ALL_ROWS, "k=v ");
+}
+
+TEST(test_the_table_of_rows_is_made_beside_the_records)
+{
+    make_old_tables();
+    sql(admin, "CREATE SCHEMA earlier");
+    CHANGE(write_of(begin("options=-csearch_path=earlier,public"), "x", 1, ""),
+           HT_OK, PUT("k", "v"));
+    CHECK(sql(admin, "DROP SCHEMA earlier; TABLE public.hardtack_row") == 1);
+}
+
+TEST(test_a_deletion_spares_the_other_partitions)
+{
+    ht_entity_shard shard;
+
+    sql(admin,
+        "CREATE TABLE hardtack_row" ROW_COLUMNS " PARTITION BY LIST (id);"
+        "CREATE TABLE x PARTITION OF hardtack_row FOR VALUES IN ('x');"
+        "CREATE TABLE y PARTITION OF hardtack_row FOR VALUES IN ('y')");
+    shard = begin("");
+    CHANGE(write_of(shard, "x", 1, ""), HT_OK, PUT("k", "v"));
+    CHANGE(write_of(shard, "y", 1, ""), HT_OK, PUT("k", "v"));
+    CHANGE(write_of(shard, "x", 2, ""), HT_OK, DELETE("k"));
+    check_rows(shard, "x", ALL_ROWS, "");
+    check_rows(shard, "y", ALL_ROWS, "k=v ");
+}
+
 TEST(test_each_missing_right_fails_the_start)
 {
     static const char *const rights[] = {
