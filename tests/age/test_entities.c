@@ -13,6 +13,12 @@
 /* Any message with a number will do as the state. */
 typedef Hardtack__Kv__RangeRequest Cart;
 
+static void on_page(ht_actor *self, const ht_entity_page *page, void *call)
+{
+    assert_int_equal(page->count, 1);
+    CHECK_OK(ht_reply_ok(self, (ht_call){(uintptr_t)call}, NULL, 0));
+}
+
 static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     static const char receipt[4000];
@@ -20,6 +26,10 @@ static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
     ((Cart *)ht_entity_change(self))->limit = 1;
     if (strcmp(ht_msg_variant(msg), "Close") == 0) {
         ht_entity_forget(self);
+    } else if (strcmp(ht_msg_variant(msg), "Note") == 0) {
+        CHECK_OK(ht_entity_put_row(self, "note", (ht_bytes){receipt, 10}));
+        return ht_entity_list_rows(self, NULL, on_page,
+                                   (void *)(uintptr_t)call.id);
     }
     return ht_reply_ok(self, call, receipt,
                        strcmp(ht_msg_variant(msg), "Buy") == 0 ? sizeof(receipt)
@@ -57,6 +67,16 @@ ROW(test_forgotten_entities,
     .begin = host)
 {
     call_cart(sim, name, "Open");
+    call_cart(sim, name, "Close");
+}
+
+ROW(test_forgotten_entities_with_rows,
+    .count = 500,
+    .cluster = {.nodes = 1, .members = 1},
+    .begin = host)
+{
+    call_cart(sim, name, "Note");
+    call_cart(sim, name, "Note");
     call_cart(sim, name, "Close");
 }
 

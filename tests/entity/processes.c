@@ -238,6 +238,7 @@ static void host(unsigned i, struct process *p, const char *name)
 
     type.actor.name = name;
     type.actor.arg = p;
+    type.storage = type.storage != &way_rows_storage ? type.storage : NULL;
     type.version = p->code.version;
     if (type.migration != NULL && type.migration->to > type.version) {
         type.migration = NULL;

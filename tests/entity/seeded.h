@@ -15,7 +15,7 @@ enum stage { BEFORE_BACKUP, AT_BACKUP, BACKED_UP, RESTORED };
 
 /* The run of the present seed. */
 extern struct run {
-    uint32_t count, copies, readers, answered[DIARIES];
+    uint32_t count, copies, readers, reads, answered[DIARIES];
     /* One node at a time joins, leaves or is killed: no call may fail. */
     bool calm;
     /* The storage returns old copies.  No host can notice that before it
@@ -33,7 +33,7 @@ extern struct run {
 extern struct total {
     uint64_t answered, failed, posts, given_up, copies, repeated, cancelled,
         told, pieces, process_crashes, upgrades, restores, undone, signature;
-    uint64_t deleted, items, streams_lost, streams_kept;
+    uint64_t deleted, items, streams_lost, streams_kept, pages, rows;
 } total;
 
 static inline unsigned below(unsigned n)
@@ -47,5 +47,11 @@ void change_readers(void);
 void close_readers(void);
 void check_items(unsigned diary, const Book *book);
 void check_streams(void);
+
+/* seeded_rows.c; world.h has the functions for the diaries */
+/* The entity must have no backlog. */
+void check_stored_rows(const char *name);
+void forget_diaries(void);
+void check_nothing_waits(void);
 
 #endif /* TESTS_ENTITY_SEEDED_H */

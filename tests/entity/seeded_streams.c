@@ -74,7 +74,9 @@ static void open_reader(unsigned node, unsigned diary, uint32_t after)
                          .after = after};
     sim_note(world.sim, "reader %u: n%u to %s", run.readers++, node,
              names[diary]);
-    world_open(node, &r->is, FOLLOWING(.after = after));
+    world_open(
+        node, &r->is,
+        FOLLOWING(.after = after, .from_rows = world.has_rows && below(2)));
 }
 
 /* A reader comes, goes, or opens the stream again that it has lost. */

@@ -11,6 +11,9 @@
  * Some posts have limits, and a handler that fails at first.  Of such a post,
  * either the entry or that of its `otherwise` must be written, and never both.
  *
+ * seeded_streams.c adds streams, and seeded_rows.c adds rows to about half of
+ * the seeds.
+ *
  * In every seventh seed, the store's log is a table of a database.
  *
  * In some seeds the store or the other storage goes back to a backup while
@@ -52,6 +55,9 @@ static struct op {
      */
     enum stage began, ended;
     bool early; /* it began before all hosts had to know of the restore */
+    /* Later calls may be stored while it waits for its rows.  If it is then
+     * sent again, it sees them. */
+    bool overlaps;
 } ops[OPS_MAX];
 
 static void expect(bool holds, const struct op *op, const char *otherwise)
@@ -163,6 +169,8 @@ static void make_call(unsigned node, unsigned diary)
     Deed *deed = DEED(.entry = op->entry);
     Diary__Posting *via =
         POSTING(.deed = DEED(.forget = true, .post = posting));
+    Diary__Posting *filling =
+        POSTING(.deed = DEED(.filling = 150, .post = via));
     unsigned kind = below(10);
 
     if (kind < 3) {
@@ -175,8 +183,8 @@ static void make_call(unsigned node, unsigned diary)
             (void)snprintf(relays[relayed], sizeof(relays[0]), "diary/%u",
                            relayed % RELAYS);
             posting->after_ms /= 10;
-            via->to = relays[relayed++];
-            deed->post = via;
+            deed->post = world.has_rows ? filling : via;
+            deed->post->to = relays[relayed++];
         }
     } else if (kind == 5) {
         add_twin(op, deed);
@@ -184,6 +192,10 @@ static void make_call(unsigned node, unsigned diary)
         deed->watch = below(2) == 0;
         deed->wait_ms = 1 + below(!run.calm && below(20) == 0 ? 3000 : 150);
     }
+    /* With interleave, a change that is answered later may be done twice. */
+    deed->read_rows = world.has_rows &&
+                      (op->entry == 0 || !world.type.interleave) && below(2);
+    op->overlaps = deed->read_rows && world.type.interleave;
     op->call.cast = kind == 7;
     op->call.timeout_ms = run.calm || below(2) ? 0 : 1 + below(20000);
     world_call(node, &op->call, deed);
@@ -425,6 +437,10 @@ static void choose_world(uint64_t seed, bool trace)
     if (world.on_table) {
         sim_table_set_mishaps(world.mishaps);
     }
+    world.has_rows = seed % 11 >= 5;
+    if (world.has_rows && world.type.storage != NULL) {
+        world.type.storage = &way_rows_storage;
+    }
     world.has_generation = run.restores || seed % 4 == 3;
     /* Seeds 6 to 10, 16 to 20 and so on run the diaries in subprocesses. */
     if ((seed + 9) % 10 >= 5) {
@@ -439,14 +455,15 @@ static void choose_world(uint64_t seed, bool trace)
 
 /* Posts that were under way in three crashes are set aside, however innocent.
  */
-static bool has_posts(unsigned diary)
+static bool has_work(unsigned diary)
 {
     static struct world_call again[DIARIES + RELAYS];
     char *name = diary < DIARIES ? names[diary] : relays[diary - DIARIES];
     Hardtack__Hub__Record *record = way_record(name);
-    bool has = record->n_posts > 0;
+    bool has = record->n_posts + record->backlog.len > 0;
 
-    if (has && record->posts[0]->set_aside && world_node(0) != NULL) {
+    if (record->n_posts > 0 && record->posts[0]->set_aside &&
+        world_node(0) != NULL) {
         again[diary] = (struct world_call){.name = HT_ENTITIES,
                                            .method = "Again",
                                            .on_end = free_output,
@@ -466,7 +483,7 @@ static bool is_busy(void)
         world_metric("shards") != world.type.shards;
 
     for (unsigned i = 0; i < DIARIES + relayed; i++) {
-        busy = has_posts(i) || busy;
+        busy = has_work(i) || busy;
     }
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         busy = busy || run.leaving[i] || world_node(i) == NULL ||
@@ -481,7 +498,8 @@ static bool is_busy(void)
 }
 
 /* A storage that returns an old copy breaks its contract.  The host then knows
- * nothing of the newer posts until it writes, or reads the record again. */
+ * nothing of the newer posts or backlog until it writes, or reads the record
+ * again. */
 static void crash_if_copy_is_old(unsigned diary)
 {
     unsigned node = world_owner(names[diary]);
@@ -496,7 +514,8 @@ static void crash_if_copy_is_old(unsigned diary)
     e = hte_entity_find(world.nodes[node].manager->types,
                         hte_id_of(names[diary]));
     record = way_record(names[diary]);
-    if (e != NULL && e->loaded && e->last_post < record->last_post) {
+    if (e != NULL && e->loaded &&
+        (e->last_post < record->last_post || record->backlog.len > 0)) {
         sim_crash(world.sim, node);
         world_run(1000);
         world_restart(node);
@@ -531,7 +550,8 @@ static void settle(void)
         }
     }
     if (seconds == 280) {
-        sim_violation(world.sim, "calls, posts or shards do not settle");
+        sim_violation(world.sim,
+                      "calls, posts, backlogs or shards do not settle");
     }
 }
 
@@ -550,6 +570,8 @@ static void check_answer(const struct op *op, const Book *book)
     expect(op->entry == 0 || page->last == op->entry, op,
            "has got another's answer");
     expect(page->last <= op->begun, op, "has seen the future");
+    expect(!page->misread || (run.stale && op->entry == 0), op,
+           "has read wrong rows");
 }
 
 /* A host that reads an old copy may run a call whose change is already stored.
@@ -627,8 +649,8 @@ static void check_order(unsigned diary, unsigned node)
     uint32_t last = 0;
 
     for (const struct op *op = ops + 1; op <= ops + run.count; op++) {
-        bool read = !run.stale && op->entry == 0 && op->call.ended &&
-                    op->call.err == HT_OK && !may_be_lost(op);
+        bool read = !run.stale && !op->overlaps && op->entry == 0 &&
+                    op->call.ended && op->call.err == HT_OK && !may_be_lost(op);
         uint32_t at = read ? 2 * op->call.page.count + 1 : 2 * op->place;
 
         if (op->diary == diary && op->node == node && op->poster == 0 &&
@@ -688,6 +710,14 @@ static void check_all(void)
     }
 }
 
+static void check_rows(void)
+{
+    for (unsigned i = 0; i < DIARIES + relayed; i++) {
+        check_stored_rows(i < DIARIES ? names[i] : relays[i - DIARIES]);
+    }
+    check_nothing_waits();
+}
+
 static bool run_seed(uint64_t seed, bool trace)
 {
     choose_world(seed, trace);
@@ -723,6 +753,12 @@ static bool run_seed(uint64_t seed, bool trace)
     check_streams();
     total.repeated += world_metric("repeated_total");
     total.deleted += world_metric("deleted_total");
+    if (world.has_rows) {
+        check_rows();
+        forget_diaries();
+        settle();
+        check_rows();
+    }
     total.pieces += world.pieces;
     total.process_crashes += world.process_crashes;
     total.upgrades += world.upgrades;
@@ -748,6 +784,7 @@ TEST(test_seeds)
     CHECK(total.signature == signature);
     CHECK(run_seed(ISOLATED_SEED, false) && run_seed(ISOLATED_SEED + 1, false));
     CHECK(total.process_crashes > 0 && total.upgrades > 0);
+    CHECK(total.rows > 0);
 }
 
 /* The other storage and the store go back, also with subprocesses. */
@@ -770,6 +807,8 @@ TEST(test_seeds_on_a_table)
 
 static void sum_up(void)
 {
+    printf("%" PRIu64 " rows read in %" PRIu64 " pages, ", total.rows,
+           total.pages);
     printf("%" PRIu64 " records deleted, ", total.deleted);
     printf("%" PRIu64 " items, %" PRIu64 " streams lost, %" PRIu64 " kept, ",
            total.items, total.streams_lost, total.streams_kept);

@@ -37,11 +37,12 @@ struct trip {
     ht_entity_shard shard;
     ht_entity_record record;
     bool is_piece;
+    size_t changes_len; /* `in` ends with so many bytes of changes of rows */
     const struct hte_type *type;
     char id[32];
     ht_entity_done_fn done;
     void *done_arg;
-    ht_entity_record *found; /* their data is in out */
+    ht_entity_record *found; /* their ids and data are in out */
     size_t found_count;
 };
 
@@ -162,6 +163,7 @@ static const struct method {
 } methods[] = {
     {"Get", ASK(GET)},
     {"Range", ASK(RANGE)},
+    {"HtRangeDown", ASK(RANGE_DOWN)},
     {"Changes", ASK(CHANGES)},
     {"Txn", COMMAND(TXN)},
     {"Put", COMMAND(PUT)},
@@ -292,7 +294,10 @@ static bool at_store(struct trip *trip)
     }
     input = ht_read_message(
         &reader, protobuf_c_service_descriptor_get_method_by_name(
-                     &hardtack__kv__store__descriptor, trip->method->name)
+                     &hardtack__kv__store__descriptor,
+                     trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_RANGE_DOWN
+                         ? "Range"
+                         : trip->method->name)
                      ->input);
     if (do_request(trip, input)) {
         hti_bytes_put(&trip->out, kv->answer.data, kv->answer.len);
@@ -354,17 +359,21 @@ static void
 on_found(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 {
     struct trip *trip = arg;
+    struct hte_row row;
+    ht_bytes rest;
 
     trip->err = err;
     trip->found = calloc(count + 1, sizeof(*records));
     trip->found_count = count;
     for (size_t i = 0; i < count; i++) {
         trip->found[i] = records[i];
-        hti_bytes_put(&trip->out, records[i].data.data, records[i].data.len);
+        hte_row_add(&trip->out, (struct hte_row){HTE_ROW_PUT, records[i].id,
+                                                 records[i].data});
     }
-    for (size_t i = 0, at = 0; i < count; at += records[i++].data.len) {
-        trip->found[i].data.data =
-            trip->out.len > 0 ? trip->out.data + at : NULL;
+    rest = (ht_bytes){trip->out.data, trip->out.len};
+    for (size_t i = 0; hte_row_next(&rest, &row); i++) {
+        trip->found[i].id = row.key;
+        trip->found[i].data = row.value;
     }
 }
 
@@ -398,6 +407,26 @@ static void write_old_copy(const ht_entity_shard *any, ht_entity_record record)
     }
 }
 
+static void write_to(void *storage,
+                     const struct trip *trip,
+                     ht_entity_done_fn done,
+                     void *arg)
+{
+    const ht_entity_storage *s = &hte_memory_storage;
+
+    if (trip->changes_len > 0) {
+        const struct hte_rows_write write = {
+            trip->record,
+            trip->is_piece,
+            {trip->in.data + trip->record.data.len, trip->changes_len}};
+
+        hte_memory_rows.write(storage, NULL, &trip->shard, &write, done, arg);
+    } else {
+        (trip->is_piece ? s->append : s->write)(storage, NULL, &trip->shard,
+                                                &trip->record, done, arg);
+    }
+}
+
 /* The old copy misses half of the records, and all pieces.  A record's number
  * does not show that a reader has missed pieces, so their count is compared. */
 static void write_to_storage(struct trip *trip)
@@ -413,26 +442,29 @@ static void write_to_storage(struct trip *trip)
         trip->err = HT_EEXIST;
         return;
     }
-    (trip->is_piece ? s->append : s->write)(memory, NULL, &trip->shard, record,
-                                            on_found, trip);
+    write_to(memory, trip, on_found, trip);
     if (trip->err == HT_OK && !trip->is_piece && world.stale_reads > 0 &&
         happens(500)) {
         write_old_copy(&any, *record);
     }
     if (age == BEFORE_BACKUP) {
-        (trip->is_piece ? s->append : s->write)(backup, NULL, &trip->shard,
-                                                record, note_last, NULL);
+        write_to(backup, trip, note_last, NULL);
     }
 }
 
 static bool at_storage(struct trip *trip)
 {
     const ht_entity_storage *s = &hte_memory_storage;
+    struct hte_range range;
 
     trip->record.id = trip->id;
-    trip->record.data = (ht_bytes){trip->in.data, trip->in.len};
+    trip->record.data =
+        (ht_bytes){trip->in.data, trip->in.len - trip->changes_len};
     if (trip->record.number != 0) {
         write_to_storage(trip);
+    } else if (hte_range_next(&trip->record.data, &range)) {
+        hte_memory_rows.read(memory, NULL, "diary", trip->id, &range, on_found,
+                             trip);
     } else if (trip->record.due_ms != 0) {
         s->due(memory, NULL, &trip->shard, trip->record.due_ms, on_found, trip);
     } else if (trip->id[0] != '\0') {
@@ -562,21 +594,23 @@ static void send_to_storage(ht_actor *self, struct trip *like, ht_bytes data)
 }
 
 /* The fields of record that are set say which function it is. */
-static void to_storage(void *is_piece,
-                       ht_actor *self,
-                       const ht_entity_shard *shard,
-                       const ht_entity_record *record,
-                       ht_entity_done_fn done,
-                       void *arg)
+static void send_request(ht_actor *self,
+                         const ht_entity_shard *shard,
+                         const struct hte_rows_write *write,
+                         ht_entity_done_fn done,
+                         void *arg)
 {
+    const ht_entity_record *record = &write->record;
     struct trip like = {.arrive = at_storage,
                         .back = from_storage,
                         .shard = {"diary", shard->number, "", shard->token},
                         .record = *record,
+                        .is_piece = write->is_piece,
+                        .changes_len = write->changes.len,
                         .done = done,
                         .done_arg = arg};
+    struct hti_bytes in = {0};
 
-    like.is_piece = is_piece != NULL;
     /* In a subprocess, the entity has gone on since it made the piece. */
     if (like.is_piece && !world.isolated) {
         like.type = hte_type_find(ht_state(self), shard->type);
@@ -584,7 +618,22 @@ static void to_storage(void *is_piece,
                                 &like);
     }
     (void)snprintf(like.id, sizeof(like.id), "%s", record->id);
-    send_to_storage(self, &like, record->data);
+    hti_bytes_put(&in, record->data.data, record->data.len);
+    hti_bytes_put(&in, write->changes.data, write->changes.len);
+    send_to_storage(self, &like, (ht_bytes){in.data, in.len});
+    hti_bytes_fini(&in);
+}
+
+static void to_storage(void *is_piece,
+                       ht_actor *self,
+                       const ht_entity_shard *shard,
+                       const ht_entity_record *record,
+                       ht_entity_done_fn done,
+                       void *arg)
+{
+    send_request(self, shard,
+                 &(struct hte_rows_write){*record, is_piece != NULL, {0}}, done,
+                 arg);
 }
 
 static void to_append(void *storage,
@@ -660,6 +709,74 @@ const ht_entity_storage way_storage = {.open = to_open,
                                        .due = to_due,
                                        .append = to_append,
                                        .check = to_check};
+
+static bool has_put(ht_bytes changes)
+{
+    struct hte_row row;
+
+    while (hte_row_next(&changes, &row)) {
+        if (row.kind == HTE_ROW_PUT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void to_write_rows(void *storage,
+                          ht_actor *self,
+                          const ht_entity_shard *shard,
+                          const struct hte_rows_write *write,
+                          ht_entity_done_fn done,
+                          void *arg)
+{
+    (void)storage;
+    if (world.refuses_puts && has_put(write->changes)) {
+        done(arg, HT_ENOSPC, NULL, 0);
+    } else {
+        send_request(self, shard, write, done, arg);
+    }
+}
+
+static void to_read_rows(void *storage,
+                         ht_actor *self,
+                         const char *type,
+                         const char *id,
+                         const struct hte_range *range,
+                         ht_entity_done_fn done,
+                         void *arg)
+{
+    struct hti_bytes asked = {0};
+
+    hte_range_add(&asked, range);
+    to_storage(storage, self, &(ht_entity_shard){.type = type},
+               &(ht_entity_record){.id = id, .data = {asked.data, asked.len}},
+               done, arg);
+    hti_bytes_fini(&asked);
+}
+
+/* The storage lists no forgotten record, and refuses to delete one. */
+static void keep_records(void *storage,
+                         ht_actor *self,
+                         const ht_entity_shard *shard,
+                         const ht_entity_record *record,
+                         ht_entity_done_fn done,
+                         void *arg)
+{
+    (void)storage, (void)self, (void)shard;
+    done(arg, record->due_ms != 0 ? HT_EARGS : HT_OK, NULL, 0);
+}
+
+static const struct hte_more_with_rows with_rows = {
+    .more = {&way_rows_storage, keep_records, keep_records},
+    .rows = {to_write_rows, to_read_rows}};
+
+const ht_entity_storage way_rows_storage = {.open = to_open,
+                                            .read = to_read,
+                                            .write = to_storage,
+                                            .due = to_due,
+                                            .append = to_append,
+                                            .check = to_check,
+                                            .more = &with_rows.more};
 
 /* ---- for the world ------------------------------------------------------ */
 
@@ -830,6 +947,54 @@ Book *way_book(const char *name)
 
     hardtack__hub__record__free_unpacked(record, NULL);
     return book;
+}
+
+static void
+add_rows(void *list, ht_err err, const ht_entity_record *rows, size_t count)
+{
+    assert(err == HT_OK);
+    for (size_t i = 0; i < count; i++) {
+        hte_row_add(list,
+                    (struct hte_row){HTE_ROW_PUT, rows[i].id, rows[i].data});
+    }
+}
+
+static void add_rows_in_memory(struct hti_bytes *list, const char *name)
+{
+    char start[HT_ENTITY_KEY_MAX + 1] = "";
+    const struct hte_range range = {"", start, HT_ENTITY_PAGE_MAX, false};
+    struct hte_row row;
+
+    for (size_t len = SIZE_MAX; len != list->len;) {
+        len = list->len;
+        hte_memory_rows.read(memory, NULL, "diary", hte_id_of(name), &range,
+                             add_rows, list);
+        for (ht_bytes rest = {list->data, list->len};
+             hte_row_next(&rest, &row);) {
+            (void)snprintf(start, sizeof(start), "%s", row.key);
+        }
+    }
+}
+
+struct hti_bytes way_rows(const char *name)
+{
+    char prefix[HTE_KEY_MAX];
+    size_t len = (size_t)snprintf(prefix, sizeof(prefix),
+                                  "hardtack/entity-row/%s/", name);
+    struct hts_kv_item *item =
+        hts_kv_map_from(&newest()->map, prefix, len, false);
+    struct hti_bytes list = {0};
+
+    for (; item != NULL && hts_kv_item_begins(item, prefix, len);
+         item = hts_kv_map_next(item)) {
+        GetReply *reply = get_key(item->now->bytes);
+
+        hte_row_add(&list, (struct hte_row){HTE_ROW_PUT, item->now->bytes + len,
+                                            hte_bytes(reply->kv->value)});
+        hardtack__kv__get_reply__free_unpacked(reply, NULL);
+    }
+    add_rows_in_memory(&list, name);
+    return list;
 }
 
 void way_new(void)
