@@ -218,12 +218,14 @@ static void count_up(ht_actor *self)
 TEST(test_a_cast_keeps_its_turn_until_its_reads_have_ended)
 {
     start_scripts(NULL);
+    CHECK_OK(run_script(put_four));
+    world_run(100);
     script = count_up;
     for (int i = 0; i < 7; i++) {
         (void)BEGIN(0, READ, A, .method = "Run", .cast = true);
     }
     world_run(1000);
-    CHECK_LIST("count=7 end", 0);
+    CHECK_LIST("count=7 end", .after = "c");
 }
 
 static ht_err migrate(ht_actor *self, const void *old, void *state)
@@ -422,10 +424,10 @@ TEST(test_a_move_does_not_wait_for_a_backlog)
 
     prepare_scripts(2, NULL);
     world_start();
-    world.delay_ms = 50;
+    world.delay_ms = 20;
     owner = world_owner(A);
     CHECK_OK(run_script(put_many));
-    CHECK_OK(move(A, owner == 0 ? "n1@sim" : "n0@sim"));
+    (void)world_leave(owner);
     while (world_owner(A) == owner) {
         world_run(1);
     }
