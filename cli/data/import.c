@@ -16,6 +16,7 @@
 
 /* A host refuses less than this, but more might not even reach it. */
 #define ENTITY_MAX ((size_t)2 << 20)
+#define VALUE_MAX  ((size_t)768 << 10) /* of a row */
 
 struct importing {
     struct client *client;
@@ -54,6 +55,7 @@ const ht_setting data_import_options[] = {
 
 static int refuse_line(struct importing *im, const char *why)
 {
+    data_batch_abandon(im->batch);
     (void)data_batch_send(im->batch);
     data_progress_end();
     return cli_fail("line %" PRIu64 ": %s", im->lines.number, why);
@@ -74,25 +76,56 @@ static json_t *json_of(const struct importing *im, ProtobufCBinaryData state)
 
 /* The owner compares bytes.  But a stored state may have fields that an export
  * does not show. */
-static bool has_same_json(const Hardtack__Entity__Entry *entry, void *arg)
+static bool has_same_data(const struct importing *im,
+                          const Hardtack__Entity__ScanReply *page,
+                          ProtobufCBinaryData data)
+{
+    ProtobufCBinaryData found;
+    json_t *stored, *given;
+    bool same;
+
+    if (page == NULL || page->n_entries != 1 ||
+        page->entries[0]->fault[0] != '\0') {
+        return false;
+    }
+    found = page->entries[0]->data;
+    if (im->description == NULL) {
+        return hti_bytes_equal((ht_bytes){found.data, found.len},
+                               (ht_bytes){data.data, data.len});
+    }
+    stored = json_of(im, found);
+    given = json_of(im, data);
+    same = json_equal(stored, given) != 0;
+    json_decref(stored);
+    json_decref(given);
+    return same;
+}
+
+/* The owner does not compare rows, so it takes any entity with rows for a
+ * different one. */
+static bool is_alike(const struct data_item *item, void *arg)
 {
     const struct importing *im = arg;
     Hardtack__Entity__ScanRequest request =
         HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    Hardtack__Entity__ScanWithRowsReply *tagged = NULL;
     Hardtack__Entity__ScanReply *page = NULL;
     bool same = false;
 
     request.type = (char *)im->type;
-    request.id = entry->id;
-    if (data_ask(im->client, "Scan", &request.base, &page) == EXIT_OK &&
-        page->n_entries == 1 && page->entries[0]->fault[0] == '\0') {
-        json_t *stored = json_of(im, page->entries[0]->data);
-        json_t *given = json_of(im, entry->data);
-
-        same = json_equal(stored, given) != 0;
-        json_decref(stored);
-        json_decref(given);
+    request.id = (char *)item->id;
+    request.raw = im->raw;
+    if (item->step != DATA_STEP(NONE)) {
+        same =
+            data_ask(im->client, "ScanWithRows", &request.base, &tagged) ==
+                EXIT_OK &&
+            has_same_data(im, tagged->page, item->entry.data) &&
+            data_rows_are_stored(&item->rows, im->client, im->type, item->id);
+    } else if (!im->raw) {
+        same = data_ask(im->client, "Scan", &request.base, &page) == EXIT_OK &&
+               has_same_data(im, page, item->entry.data);
     }
+    hardtack__entity__scan_with_rows_reply__free_unpacked(tagged, NULL);
     hardtack__entity__scan_reply__free_unpacked(page, NULL);
     return same;
 }
@@ -111,7 +144,9 @@ static int describe(struct importing *im, const char *id)
         return code;
     }
     im->batch->request.version = im->page->version;
-    im->batch->is_alike = has_same_json;
+    if (im->page->message_type[0] == '\0') {
+        return EXIT_OK; /* Its entities may still have rows. */
+    }
     im->description = data_description(im->type, im->page);
     if (im->description == NULL) {
         return EXIT_FAILED;
@@ -139,13 +174,20 @@ static int begin(struct importing *im)
 }
 
 /* Takes data. */
-static int add(struct importing *im, const char *id, uint8_t *data, size_t len)
+static int add(struct importing *im,
+               const struct data_line *line,
+               uint8_t *data,
+               size_t len)
 {
     if (len > ENTITY_MAX) {
         free(data);
         return refuse_line(im, "a state and its posts may have 768 KiB");
     }
-    return data_batch_add(im->batch, id, data, len, im->lines.number);
+    if (line->has_rows) {
+        data_batch_open(im->batch, line->id, data, len, im->lines.number);
+        return EXIT_OK;
+    }
+    return data_batch_add(im->batch, line->id, data, len, im->lines.number);
 }
 
 static void
@@ -175,9 +217,17 @@ static int take_state(struct importing *im, const struct data_line *line)
         {line->json, {im->lines.text.data, im->lines.text.len}}};
     uint8_t *data = NULL;
     size_t len = 0;
-    ht_err err = hti_json_pb_import(im->description, im->page->message_type,
-                                    line->state, &how, &data, &len, error);
+    ht_err err;
 
+    if (line->state == NULL) {
+        return add(im, line, NULL, 0);
+    }
+    if (im->description == NULL) {
+        (void)data_batch_send(im->batch);
+        return data_refuse_stateless(im->type);
+    }
+    err = hti_json_pb_import(im->description, im->page->message_type,
+                             line->state, &how, &data, &len, error);
     if (err != HT_OK) {
         return refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
     }
@@ -186,7 +236,7 @@ static int take_state(struct importing *im, const struct data_line *line)
         free(data);
         return refuse_line(im, why);
     }
-    return add(im, line->id, data, len);
+    return add(im, line, data, len);
 }
 
 /* Such a post may have been delivered since the export. */
@@ -207,15 +257,15 @@ static void note_due_posts(const Hardtack__Entity__Entry *entry, void *arg)
 
 static int take_record(struct importing *im, struct data_line *line)
 {
-    uint8_t *record = line->record;
+    uint8_t *record = line->data;
 
     if (line->type != NULL && strcmp(line->type, im->type) != 0) {
         return refuse_line(im, "this record was exported from another type");
     }
     im->uncounted++;
     im->batch->on_written = note_due_posts;
-    line->record = NULL;
-    return add(im, line->id, record, line->record_len);
+    line->data = NULL;
+    return add(im, line, record, line->len);
 }
 
 static int take_count(struct importing *im, const struct data_line *line)
@@ -239,6 +289,15 @@ static int take_line(struct importing *im, struct data_line *line)
     bool raw = line->kind != DATA_STATE;
     int code = EXIT_OK;
 
+    if (line->kind == DATA_ROW) {
+        return line->len > VALUE_MAX
+                   ? refuse_line(im, "a row may have 768 KiB")
+                   : data_batch_add_row(im->batch, line->key,
+                                        (ht_bytes){line->data, line->len});
+    }
+    if (line->kind == DATA_ROWS_END) {
+        return data_batch_close(im->batch);
+    }
     im->raw |= raw && !im->begun;
     if (raw != im->raw) {
         return refuse_line(im, raw ? "expected a state, as in the lines before"
@@ -305,6 +364,7 @@ static int import_file(struct data_given *in, FILE *file)
         return EXIT_FAILED;
     }
     im.batch->request.replace = in->replace;
+    im.batch->is_alike = is_alike;
     im.batch->arg = &im;
     code = take_lines(&im);
     if (code == EXIT_OK && im.raw) {

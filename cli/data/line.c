@@ -3,6 +3,8 @@
 #include "cli/data/line.h"
 
 #include <errno.h>
+#include <hardtack/entity.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +18,7 @@
 /* The tree of a line takes about twenty times its size.  So a line that is
  * longer than this is parsed only if it has the right outline. */
 #define OUTLINED_FROM ((size_t)64 << 10)
-#define KEYS_MAX      4
+#define KEYS_MAX      5
 
 static bool refuse(char why[DATA_WHY_MAX], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -138,9 +140,17 @@ static bool take_id(struct data_line *line, char why[DATA_WHY_MAX])
     return true;
 }
 
+static bool
+take_data(struct data_line *line, const char *key, char why[DATA_WHY_MAX])
+{
+    const char *text = json_string_value(json_object_get(line->json, key));
+
+    return (text != NULL && hti_base64_decode(text, &line->data, &line->len)) ||
+           refuse(why, "\"%s\" must be a text in base64", key);
+}
+
 static bool take_record(struct data_line *line, char why[DATA_WHY_MAX])
 {
-    const char *text = json_string_value(json_object_get(line->json, "record"));
     const json_t *type = json_object_get(line->json, "type");
 
     line->type = json_string_value(type);
@@ -151,9 +161,29 @@ static bool take_record(struct data_line *line, char why[DATA_WHY_MAX])
         return refuse(why,
                       "this record could not be loaded when it was exported");
     }
-    return (text != NULL &&
-            hti_base64_decode(text, &line->record, &line->record_len)) ||
-           refuse(why, "\"record\" must be a text in base64");
+    return take_data(line, "record", why);
+}
+
+static bool take_row(struct data_line *line, char why[DATA_WHY_MAX])
+{
+    const json_t *key = json_object_get(line->json, "key");
+
+    line->key = json_string_value(key);
+    if (json_string_length(key) == 0 ||
+        json_string_length(key) > HT_ENTITY_KEY_MAX) {
+        return refuse(why, "\"key\" must be a text of 1 to %d bytes",
+                      HT_ENTITY_KEY_MAX);
+    }
+    return take_data(line, "value", why);
+}
+
+static bool take_rows_end(struct data_line *line, char why[DATA_WHY_MAX])
+{
+    const json_t *rows = json_object_get(line->json, "rows");
+
+    line->count = (uint64_t)json_integer_value(rows);
+    return (json_is_integer(rows) && json_integer_value(rows) >= 0) ||
+           refuse(why, "\"rows\" must be a number");
 }
 
 static bool take_count(struct data_line *line, char why[DATA_WHY_MAX])
@@ -194,17 +224,25 @@ static bool has_only(const struct data_line *line,
 
 static bool take_object(struct data_line *line, char why[DATA_WHY_MAX])
 {
-    static const char *const of_state[] = {"state", "id", NULL};
-    static const char *const of_record[] = {"record", "id", "type", "fault",
-                                            NULL};
+    static const char *const of_state[] = {"state", "id", "has_rows", NULL};
+    static const char *const of_record[] = {"record", "id",       "type",
+                                            "fault",  "has_rows", NULL};
     static const char *const of_count[] = {"count", "partial", NULL};
+    static const char *const of_row[] = {"key", "id", "value", NULL};
+    static const char *const of_rows_end[] = {"rows", "id", NULL};
+    const json_t *has_rows = json_object_get(line->json, "has_rows");
+    bool has_record = json_object_get(line->json, "record") != NULL;
 
+    line->has_rows = json_is_true(has_rows);
+    if (has_rows != NULL && !line->has_rows) {
+        return refuse(why, "\"has_rows\" must be true, or be left out");
+    }
     line->state = json_object_get(line->json, "state");
-    if (line->state != NULL) {
+    if (line->state != NULL || (line->has_rows && !has_record)) {
         line->kind = DATA_STATE;
         return has_only(line, of_state, why) && take_id(line, why);
     }
-    if (json_object_get(line->json, "record") != NULL) {
+    if (has_record) {
         line->kind = DATA_RECORD;
         return has_only(line, of_record, why) && take_id(line, why) &&
                take_record(line, why);
@@ -213,7 +251,52 @@ static bool take_object(struct data_line *line, char why[DATA_WHY_MAX])
         line->kind = DATA_COUNT;
         return has_only(line, of_count, why) && take_count(line, why);
     }
+    if (json_object_get(line->json, "key") != NULL) {
+        line->kind = DATA_ROW;
+        return has_only(line, of_row, why) && take_id(line, why) &&
+               take_row(line, why);
+    }
+    if (json_object_get(line->json, "rows") != NULL) {
+        line->kind = DATA_ROWS_END;
+        return has_only(line, of_rows_end, why) && take_id(line, why) &&
+               take_rows_end(line, why);
+    }
     return refuse(why, EXPECTED);
+}
+
+/* Checks that an entity's rows and their count follow its line, and stand
+ * nowhere else. */
+static bool take_place(struct data_lines *lines,
+                       const struct data_line *line,
+                       char why[DATA_WHY_MAX])
+{
+    bool is_of_rows = line->kind == DATA_ROW || line->kind == DATA_ROWS_END;
+
+    if (is_of_rows && strcmp(line->id, lines->rows_of) != 0) {
+        return refuse(
+            why, "the rows of \"%s\" must follow its line with \"has_rows\"",
+            line->id);
+    }
+    if (!is_of_rows && lines->rows_of[0] != '\0') {
+        return refuse(why,
+                      "the rows of \"%s\" do not end with their count, so the "
+                      "file is incomplete",
+                      lines->rows_of);
+    }
+    if (line->kind == DATA_ROWS_END && line->count != lines->rows) {
+        return refuse(why,
+                      "the export had %" PRIu64
+                      " rows of \"%s\", but the file has %" PRIu64,
+                      line->count, line->id, lines->rows);
+    }
+    if (line->kind == DATA_ROW) {
+        lines->rows++;
+    } else {
+        (void)snprintf(lines->rows_of, sizeof(lines->rows_of), "%s",
+                       line->has_rows ? line->id : "");
+        lines->rows = 0;
+    }
+    return true;
 }
 
 /* Returns whether the text is an object with few keys, of which only "state"
@@ -259,7 +342,7 @@ bool data_line_read(struct data_lines *lines,
     }
     do {
         if (feof(lines->file)) {
-            return true;
+            return take_place(lines, line, why);
         }
         if (!read_text(lines, why)) {
             return false;
@@ -272,14 +355,14 @@ bool data_line_read(struct data_lines *lines,
     line->json = hti_json_load((const char *)lines->text.data, lines->text.len,
                                JSON_REJECT_DUPLICATES, &error);
     return line->json != NULL
-               ? take_object(line, why)
+               ? take_object(line, why) && take_place(lines, line, why)
                : refuse(why, "it is not one JSON object: %s", error.text);
 }
 
 void data_line_fini(struct data_line *line)
 {
     json_decref(line->json);
-    free(line->record);
+    free(line->data);
 }
 
 void data_lines_fini(struct data_lines *lines)

@@ -21,7 +21,8 @@ struct hte_member {
     TAILQ_ENTRY(hte_member) link;
     uint64_t lease, revision; /* of its key */
     uint32_t version, weight;
-    bool leaving, takes_detours, no_failover, inspects, serves_data, keeps_json;
+    bool leaving, takes_detours, no_failover, inspects, serves_data, keeps_json,
+        keeps_rows;
     uint32_t quota; /* how many more shards hte_place_next() gives it */
     char name[];
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* data.h - implements the service Data of hardtack/entity.proto, with which an
- * operator or a program reads and replaces the stored entities of a type.
+/* data.h - implements the services Data and RowData of hardtack/entity.proto,
+ * with which an operator or a program reads and replaces the stored entities of
+ * a type.
  *
  * Reads go straight to the storage, so they wake no entity.  Writes go through
  * the owner of each entity, so they carry its fencing token.  This module knows
@@ -14,11 +15,15 @@
 #include "addons/entity/work/job.h"
 
 /* The names under which a manager passes a request of the service to a host. */
-#define HTE_SCAN      "HtScan"
-#define HTE_WRITE     "HtWrite"
-#define HTE_SETTLED   "HtSettled"
+#define HTE_SCAN           "HtScan"
+#define HTE_WRITE          "HtWrite"
+#define HTE_SCAN_WITH_ROWS "HtScanWithRows"
+#define HTE_SCAN_ROWS      "HtScanRows"
+#define HTE_WRITE_ROWS     "HtWriteRows"
+#define HTE_SETTLED        "HtSettled"
 
-#define WRITING(name) HARDTACK__ENTITY__WRITE_REQUEST__WHAT__##name
+#define WRITING(name)      HARDTACK__ENTITY__WRITE_REQUEST__WHAT__##name
+#define ROW_STEP(name)     HARDTACK__ENTITY__ROW_STEP__KIND__##name
 
 /* The most ids of one page, and the most entities of one write. */
 #define HTE_PAGE_MAX 500
@@ -33,6 +38,11 @@ void hte_data_refuse(const struct hte_manager *manager,
                      ht_err err,
                      const char *format,
                      ...) __attribute__((format(printf, 4, 5)));
+/* Refuses a call for which the type's storage could not be read. */
+void hte_data_refuse_read(const struct hte_type *type,
+                          ht_call call,
+                          ht_err err);
+bool hte_data_is_id(const struct hte_type *type, const char *id);
 /* Returns the type with exactly this name.  Otherwise it refuses the call, and
  * returns NULL. */
 struct hte_type *hte_data_type(const struct hte_manager *manager,
@@ -97,13 +107,31 @@ struct hte_scan_spec {
 void hte_scan(const struct hte_type *type, const struct hte_scan_spec *spec);
 void hte_scans_fini(struct hte_manager *manager);
 
+/* ---- row_scan.c ---------------------------------------------------------- */
+
+/* Returns 0 if the entity has no rows.  Otherwise the result changes with each
+ * write of its record. */
+uint64_t hte_scanned_tag(const struct hte_scanned *found);
+/* Answers ScanRows.  may_forward is false if another node has passed it on. */
+void hte_data_scan_rows(struct hte_manager *manager,
+                        const Hardtack__Entity__ScanRowsRequest *request,
+                        ht_call call,
+                        bool may_forward);
+/* Call it after hte_scans_fini(). */
+void hte_row_scans_fini(struct hte_manager *manager);
+
 /* ---- scan.c -------------------------------------------------------------- */
 
-/* Answers Scan.  may_forward is false if another node has passed it on. */
+/* These two functions answer Scan and ScanWithRows.  may_forward is false if
+ * another node has passed the request on. */
 void hte_data_scan(struct hte_manager *manager,
                    const Hardtack__Entity__ScanRequest *request,
                    ht_call call,
                    bool may_forward);
+void hte_data_scan_with_rows(struct hte_manager *manager,
+                             const Hardtack__Entity__ScanRequest *request,
+                             ht_call call,
+                             bool may_forward);
 
 /* ---- state.c ------------------------------------------------------------- */
 
@@ -137,11 +165,16 @@ void hte_warn_of_unused_store(ht_node *node);
 
 /* ---- write.c ------------------------------------------------------------- */
 
-/* Answers Write.  may_forward is false if another node has passed it on. */
+/* These two functions answer Write and WriteRows.  may_forward is false if
+ * another node has passed the request on. */
 void hte_data_write(struct hte_manager *manager,
                     const Hardtack__Entity__WriteRequest *request,
                     ht_call call,
                     bool may_forward);
+void hte_data_write_rows(struct hte_manager *manager,
+                         const Hardtack__Entity__WriteRowsRequest *request,
+                         ht_call call,
+                         bool may_forward);
 /* Returns whether the job may still begin its change. */
 bool hte_write_is_wanted(const struct hte_job *job);
 void hte_batches_fini(struct hte_manager *manager);
@@ -149,10 +182,11 @@ void hte_batches_fini(struct hte_manager *manager);
 /* ---- job.c --------------------------------------------------------------- */
 
 /* Gives a new job its data.  Returns NULL, or why that is refused, which may be
- * in text. */
+ * in text.  step is NULL for an entry of Write. */
 const char *hte_job_fill(struct hte_job *job,
                          const struct hte_type *type,
                          ht_bytes data,
+                         const Hardtack__Entity__RowStep *step,
                          char text[HTE_KEY_MAX]);
 /* Takes a step for an entity that is loaded and has a job.  The entity may be
  * lost afterwards. */

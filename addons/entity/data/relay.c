@@ -24,6 +24,22 @@ void hte_data_refuse(const struct hte_manager *manager,
     (void)ht_reply_error(manager->self, call, err, reason);
 }
 
+void hte_data_refuse_read(const struct hte_type *type, ht_call call, ht_err err)
+{
+    hte_data_refuse(type->manager, call, HT_EEXPIRED,
+                    "%s cannot read the storage of %s: %s",
+                    ht_node_name(type->manager->node), type->name,
+                    ht_strerror(err));
+}
+
+bool hte_data_is_id(const struct hte_type *type, const char *id)
+{
+    char name[HTE_KEY_MAX];
+
+    (void)snprintf(name, sizeof(name), "%s/%s", type->name, id);
+    return hte_id_of(name) != NULL;
+}
+
 struct hte_type *
 hte_data_type(const struct hte_manager *manager, const char *name, ht_call call)
 {
@@ -68,28 +84,39 @@ static bool is_this_node(const struct hte_type *type,
 }
 
 /* The newest code can read what all hosts have written. */
+static bool is_better(const struct hte_type *type,
+                      const struct hte_member *m,
+                      const struct hte_member *best)
+{
+    int order = hti_then(hti_then(0, m->version, best->version), m->keeps_rows,
+                         best->keeps_rows);
+
+    return order > 0 || (order == 0 && is_this_node(type, m));
+}
+
 static const struct hte_member *find_host(const struct hte_type *type)
 {
     const struct hte_member *m, *best = NULL;
 
     TAILQ_FOREACH (m, &type->members, link) {
         if (m->serves_data && !m->leaving &&
-            (best == NULL || m->version > best->version ||
-             (m->version == best->version && is_this_node(type, m)))) {
+            (best == NULL || is_better(type, m, best))) {
             best = m;
         }
     }
     return best;
 }
 
-/* HT_EEXPIRED tells a client that it may ask again. */
+/* HT_EEXPIRED tells a client that it may ask again, and HT_ENOVARIANT that the
+ * host runs an earlier release. */
 static void on_relayed(ht_actor *self, const ht_reply *reply, void *arg)
 {
     ht_call call = {(uintptr_t)arg};
 
     if (reply->err == HT_OK) {
         (void)ht_reply_ok(self, call, reply->data, reply->len);
-    } else if (reply->reason[0] != '\0' && reply->err != HT_ENODEDOWN) {
+    } else if (reply->err == HT_ENOVARIANT ||
+               (reply->reason[0] != '\0' && reply->err != HT_ENODEDOWN)) {
         (void)ht_reply_error(self, call, reply->err, reply->reason);
     } else {
         hte_data_refuse(ht_state(self), call, HT_EEXPIRED,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* write.c - answers Data.Write.  It gives each entity that this node owns a job
- * (job.c), and passes the others to their owners, in one request for each.
+/* write.c - answers Data.Write and RowData.WriteRows.  It gives each entity
+ * that this node owns a job (job.c), and passes the others to their owners, in
+ * one request for each.
  *
  * The writes do not pass the front, whose queues hold the calls that wait for a
  * paused type.  They need none of its guarantees, because they can be repeated:
@@ -14,6 +15,8 @@
 #define MEMORY_MAX  ((size_t)4 << 20)
 
 typedef Hardtack__Entity__WriteRequest WriteRequest;
+/* The functions below take one step for each entry, or NULL for Write. */
+typedef Hardtack__Entity__RowStep Step;
 
 /* The entries of a batch that another node owns. */
 struct part {
@@ -63,6 +66,7 @@ static const char *why_not_now(const struct hte_shard *shard,
 static void start_job(struct hte_batch *batch,
                       struct hte_shard *shard,
                       const WriteRequest *request,
+                      Step *const *steps,
                       size_t place)
 {
     const Hardtack__Entity__Entry *entry = request->entries[place];
@@ -80,7 +84,8 @@ static void start_job(struct hte_batch *batch,
                             .what = request->what,
                             .replace = request->replace};
     batch->waiting++;
-    why = hte_job_fill(job, batch->type, hte_bytes(entry->data), text);
+    why = hte_job_fill(job, batch->type, hte_bytes(entry->data),
+                       steps != NULL ? steps[place] : NULL, text);
     if (why != NULL) {
         hte_write_note(job, OUTCOME(FAILED), why);
     } else if (job->data.failed ||
@@ -130,11 +135,15 @@ static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
  * elements of owners. */
 static void send_part(struct hte_batch *batch,
                       const WriteRequest *request,
+                      Step *const *steps,
                       const char **owners,
                       size_t first)
 {
     Hardtack__Entity__Entry *entries[HTE_PAGE_MAX];
+    Step *sent_steps[HTE_PAGE_MAX];
     WriteRequest sent = *request;
+    Hardtack__Entity__WriteRowsRequest with_rows =
+        HARDTACK__ENTITY__WRITE_ROWS_REQUEST__INIT;
     const char *owner = owners[first];
     size_t places[HTE_PAGE_MAX];
     struct part *part;
@@ -145,16 +154,23 @@ static void send_part(struct hte_batch *batch,
         if (owners[i] != NULL && strcmp(owners[i], owner) == 0) {
             owners[i] = NULL;
             places[sent.n_entries] = i;
+            sent_steps[sent.n_entries] = steps != NULL ? steps[i] : NULL;
             entries[sent.n_entries++] = request->entries[i];
         }
     }
+    with_rows.write = &sent;
+    with_rows.steps = sent_steps;
+    with_rows.n_steps = sent.n_entries;
     part = hti_arena_alloc(batch->arena,
                            sizeof(*part) + sent.n_entries * sizeof(size_t));
     if (part != NULL) {
         *part = (struct part){batch, sent.n_entries};
         memcpy(part->places, places, part->count * sizeof(size_t));
-        batch->waiting += hte_data_call(batch->type->manager, owner, HTE_WRITE,
-                                        &sent.base, on_part, part) == HT_OK;
+        batch->waiting +=
+            hte_data_call(batch->type->manager, owner,
+                          steps != NULL ? HTE_WRITE_ROWS : HTE_WRITE,
+                          steps != NULL ? &with_rows.base : &sent.base, on_part,
+                          part) == HT_OK;
     }
 }
 
@@ -196,6 +212,7 @@ batch_new(struct hte_type *type, const WriteRequest *request, ht_call call)
 /* Returns the owner to which the entry must be passed, or NULL. */
 static const char *place_entry(struct hte_batch *batch,
                                const WriteRequest *request,
+                               Step *const *steps,
                                size_t place,
                                bool may_forward)
 {
@@ -211,7 +228,7 @@ static const char *place_entry(struct hte_batch *batch,
     }
     shard = hte_shard_find(type->manager, name);
     if (shard != NULL && shard->here) {
-        start_job(batch, shard, request, place);
+        start_job(batch, shard, request, steps, place);
         return NULL;
     }
     hte_batch_set_outcome(batch, place, OUTCOME(AGAIN),
@@ -221,17 +238,19 @@ static const char *place_entry(struct hte_batch *batch,
                : NULL;
 }
 
-static void
-begin(struct hte_batch *batch, const WriteRequest *request, bool may_forward)
+static void begin(struct hte_batch *batch,
+                  const WriteRequest *request,
+                  Step *const *steps,
+                  bool may_forward)
 {
     const char *owners[HTE_PAGE_MAX];
 
     for (size_t i = 0; i < request->n_entries; i++) {
-        owners[i] = place_entry(batch, request, i, may_forward);
+        owners[i] = place_entry(batch, request, steps, i, may_forward);
     }
     for (size_t i = 0; i < request->n_entries; i++) {
         if (owners[i] != NULL) {
-            send_part(batch, request, owners, i);
+            send_part(batch, request, steps, owners, i);
         }
     }
     hte_batch_release(batch);
@@ -270,6 +289,49 @@ void hte_data_write(struct hte_manager *manager,
             hte_state_rewritten(type, request, call);
         }
     } else if ((batch = batch_new(type, request, call)) != NULL) {
-        begin(batch, request, may_forward);
+        begin(batch, request, NULL, may_forward);
+    }
+}
+
+static const struct hte_member *find_older_host(const struct hte_type *type)
+{
+    const struct hte_member *m;
+
+    TAILQ_FOREACH (m, &type->members, link) {
+        if (!m->keeps_rows) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+void hte_data_write_rows(struct hte_manager *manager,
+                         const Hardtack__Entity__WriteRowsRequest *request,
+                         ht_call call,
+                         bool may_forward)
+{
+    const WriteRequest *write = request->write;
+    struct hte_type *type =
+        hte_data_type(manager, write != NULL ? write->type : "", call);
+    const struct hte_member *older;
+    struct hte_batch *batch;
+
+    if (type == NULL) {
+        return;
+    }
+    if (write == NULL || write->n_entries > HTE_PAGE_MAX ||
+        write->n_entries != request->n_steps ||
+        (unsigned)write->what > WRITING(RECORD)) {
+        hte_data_refuse(manager, call, HT_EARGS,
+                        "a write of rows has at most %d states or records, and "
+                        "a step for each",
+                        HTE_PAGE_MAX);
+    } else if ((older = find_older_host(type)) != NULL) {
+        hte_data_refuse(manager, call, HT_EFAILED,
+                        "all hosts of %s need release 0.11.0 or later for an "
+                        "import of rows, and %s is older",
+                        type->name, older->name);
+    } else if ((batch = batch_new(type, write, call)) != NULL) {
+        begin(batch, write, request->steps, may_forward);
     }
 }

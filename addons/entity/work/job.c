@@ -46,7 +46,9 @@ void hte_job_set_record(struct hte_job *job, Stored *stored, uint64_t wall_ms)
 {
     struct hti_bytes packed = {0};
 
-    stored->format = HTE_FORMAT;
+    if (stored->format != HTE_FORMAT_ROWS) {
+        stored->format = HTE_FORMAT;
+    }
     if (hti_bytes_add(&packed,
                       hardtack__hub__record__get_packed_size(stored)) != NULL) {
         (void)hardtack__hub__record__pack(stored, packed.data);

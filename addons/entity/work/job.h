@@ -17,7 +17,10 @@ struct hte_job {
     size_t place; /* of its entry in the batch */
     Hardtack__Entity__WriteRequest__What what;
     bool replace;
-    /* The state, or with is_whole the record and its due time. */
+    Hardtack__Entity__RowStep__Kind step;
+    size_t put_bytes; /* of the rows in `data` that the entity has got */
+    /* The state, or with is_whole the record and its due time.  The step PUT
+     * has its rows here. */
     struct hti_bytes data;
     bool is_whole;
     bool clears;       /* it is `entities delete` */
