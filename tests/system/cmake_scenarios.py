@@ -78,14 +78,16 @@ def fetch_content(scene):
     contains((ROOT / "CHANGELOG.md").read_text(encoding="utf-8"), f", commit {commit})")
     lines = lines.replace(commit, run(scene, "git", "rev-parse", "--short=8", "HEAD", cwd=scene.path("repository")).strip())
     lists = (project / "CMakeLists.txt").read_text(encoding="utf-8")
-    scene.write(project / "CMakeLists.txt", re.sub(r"find_package.*\n", lines, lists))
+    scene.write(project / "CMakeLists.txt", re.sub(r"find_package.*\n", lines, lists) + f'add_subdirectory("{SOURCES}/deep" deep)\n')
     run(scene, "cmake", "-S", project, "-B", "build", "-DHARDTACK_URL=file://" + scene.path("repository"),
         *(["-GNinja"] if shutil.which("ninja") else []))
-    run(scene, "cmake", "--build", "build", "--target", "divide")
+    run(scene, "cmake", "--build", "build", "--target", "divide", "deep")
 
     node = scene.node("a", "--load", scene.plugin("calculator"))
     equal(run(scene, "build/divide", node.address(), 9, 2), "4.5\n")
     node.stop()
+    # The project has no build type, so the library is not optimised, and its frames are at their largest.
+    equal(run(scene, "build/deep/deep"), "100\n", "the deepest message that an actor with `waits` answers")
     built = {path.name.split(".")[0] for path in Path(scene.path("build/_deps/hardtack-build")).rglob("lib*")
              if path.parent.name != "http"}  # node/http/libcurl.c is a source of the core
     equal(built, {"libhardtack"}, "what was built")
