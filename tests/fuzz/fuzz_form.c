@@ -2,7 +2,7 @@
 /* fuzz_form.c - a form comes from a subprocess or from the store, so any bytes
  * must be safe to unpack and to compare, and so must any state.
  *
- * Input: a packed form.  The same bytes also serve as a state. */
+ * Input: a packed form.  The same bytes also serve as a state and a row. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,6 +21,14 @@ static void check_finding(void *arg, enum hte_verdict verdict, const char *text)
 
 static void compare(struct hte_change change, ht_bytes state)
 {
+    const Hardtack__Admin__MessageType *tables =
+        hte_form_message(change.was, HTE_TABLES);
+
+    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
+        hte_change_check_row(&change,
+                             (ht_entity_row){tables->fields[i]->name, state},
+                             check_finding, &change);
+    }
     hte_change_list(&change, check_finding, &change);
     hte_change_check_state(&change, state, check_finding, &change);
     hte_change_check_post(&change, "List", state, check_finding, &change);

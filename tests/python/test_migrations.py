@@ -621,6 +621,33 @@ hardtack.Node.host = lambda node, cls: (host(node, Cart), host(node, cls))
         await until(is_recorded)
         await self.upgrade(True, "", body + "\nadded: int = 0")
 
+    async def test_a_changed_table_is_refused_if_a_row_is_affected(self):
+        tables = "a = hardtack.Rows(int, Item)\nb = hardtack.Rows(int, Item)\nc = hardtack.Rows(int, list[str])"
+        before = item("n: int | None = None\nrare: int | None = None")
+        await self.begin(tables, before=before)
+        # Only the last row of the last entity has `n`, behind a whole page.
+        await self.do(1, "self.a[1], self.c[1] = Item(), ['x']")
+        await self.do(2, "for i in range(1100): self.b[i] = Item(7 if i == 1099 else None)")
+        refusal = "order/2 has a row that stores b.value.n as int64, and the new code has double; use a new field or table"
+        await self.upgrade(False, refusal, tables, before=before.replace("n: int", "n: float"))
+        refusal = "order/1 has a row that stores a.key as uint64, and the new code has string"
+        await self.upgrade(False, refusal, tables.replace("int", "str", 1), before=before)
+        migration = "\n@hardtack.migration(to=2)\ndef nothing(self) -> None: ..."
+        await self.upgrade(False, "stores c.value as a list", tables.replace("list", "set") + migration, before=before, version=2)
+        await self.upgrade(True, "a.value.rare as int64", tables, before=before.replace("rare: int", "rare: float"))
+
+    async def test_a_renamed_table_is_named_and_cannot_return_with_another_type(self):
+        await self.begin("a = hardtack.Rows(str, int)")
+        await self.do(1, "self.a['k'] = 0")
+        await self.upgrade(True, "the table a was removed or renamed", "b = hardtack.Rows(str, int)")
+        await self.upgrade(False, "order/1 has a row that stores a.value as int64", "a = hardtack.Rows(str, str)")
+
+    async def test_a_migration_cannot_change_rows(self):
+        body = "n: int = 0\na = hardtack.Rows(str, int)"
+        await self.begin(body)
+        await self.do(1, "self.n = 1")
+        await self.upgrade(False, "RuntimeError", body + "\n@hardtack.migration(to=2)\ndef up(self) -> None: self.a.clear()", version=2)
+
     async def test_the_setting_changes(self):
         await self.begin(
             "cents: int = 0\nold: int = 0",

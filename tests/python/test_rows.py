@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 from decimal import Decimal
 
 import hardtack
-from support import PATIENCE, Case, Pair, folder, settings, until
+from support import PATIENCE, Case, Pair, address, folder, settings, until
 
 JOBS = []  # the functions that Book.run() can run as its handler
 STOPPED = {}  # what a read has given in each on_stop()
@@ -276,6 +276,28 @@ class Tables(Pair):
 
 
 class Declarations(Case):
+    async def test_a_row_keeps_the_fields_that_only_a_later_release_knows(self):
+        @dataclasses.dataclass
+        class Earlier:
+            text: str
+
+        class RolledBack(hardtack.Entity, name="book", shards=4):
+            lines = hardtack.Rows(int, Earlier)
+            run = Book.run
+
+        async def edit(entity):
+            line = await entity.lines.get(1) or Line("", Decimal(7))
+            line.text += "x"
+            entity.lines[1] = line
+            return line
+
+        store = await self.node(kv={"directory": folder(), "bootstrap": True})
+        for cls in Book, RolledBack, Book:
+            async with hardtack.Node(**settings(peers=[address(store)])) as node:
+                node.host(cls)
+                line = await within(node.entity(cls, "a", timeout=PATIENCE), edit)
+        self.assertEqual(line, Line("xxx", Decimal(7)))
+
     def test_a_wrong_table_is_refused_with_its_class(self):
         for text, base, members in [
             ("only an Entity", hardtack.Actor, {"a": hardtack.Rows(int, str)}),

@@ -194,6 +194,7 @@ static void compare(struct hte_review *review)
         check_migration(review, now);
     }
     find_suspects(review, since);
+    hte_row_search_begin(review);
 }
 
 /* ---- steps --------------------------------------------------------------- */

@@ -11,6 +11,7 @@
 #ifndef HTE_ENTITY_DATA_REVIEW_H
 #define HTE_ENTITY_DATA_REVIEW_H
 
+#include "addons/entity/base/row.h"
 #include "addons/entity/form/compare.h"
 #include "addons/entity/state/conditions.h"
 
@@ -29,6 +30,15 @@ struct hte_forms {
     /* `hardtack entities rewrite` has finished the migration to this version.
      */
     uint32_t rewritten;
+};
+
+/* How far a review has come with the rows of one page of records. */
+struct hte_row_search {
+    /* These list the tables to read, and the entities that may have rows.  Each
+     * text ends with a NUL, and the offsets are those of the present ones. */
+    struct hti_bytes prefixes, ids;
+    size_t prefix_at, id_at;
+    char after[HT_ENTITY_KEY_MAX + 1];
 };
 
 /* How far a review has come with the stored records (search.c). */
@@ -51,6 +61,7 @@ struct hte_search {
     ht_ref actor;
     unsigned failures;
     char failure[HTE_REFUSAL_MAX]; /* the first one */
+    struct hte_row_search rows;
 };
 
 struct hte_review {
@@ -120,6 +131,28 @@ void hte_history_add(struct hte_changes *changes);
  * answers the call. */
 void hte_history_finish(struct hte_changes *changes, ht_call call);
 void hte_history_fini(struct hte_changes *changes);
+
+/* ---- search_rows.c ------------------------------------------------------- */
+
+/* Finds the tables that must be read, once the review has its suspects. */
+void hte_row_search_begin(struct hte_review *review);
+/* Checks the backlog of an entity that may have rows, and notes that entity.
+ * Here and below, fn is called for each value that would be misread. */
+void hte_row_search_add(struct hte_review *review,
+                        const char *id,
+                        ht_bytes backlog,
+                        hte_finding_fn fn,
+                        void *arg);
+/* Returns the entity whose rows are to be read next, or NULL.  If there is one,
+ * the second function returns the range to read. */
+const char *hte_row_search_id(const struct hte_row_search *s);
+struct hte_range hte_row_search_range(const struct hte_row_search *s);
+/* Checks the storage's page of that range, and moves on. */
+void hte_row_search_take(struct hte_review *review,
+                         const ht_entity_record *rows,
+                         size_t count,
+                         hte_finding_fn fn,
+                         void *arg);
 
 /* ---- search.c ------------------------------------------------------------ */
 

@@ -6,6 +6,7 @@
 
 #include "addons/entity/data/data.h"
 #include "addons/entity/data/review.h"
+#include "addons/entity/host/host.h"
 #include "addons/entity/send/send.h"
 #include "base/text/utf8.h"
 #include "proto/pb.h"
@@ -148,6 +149,10 @@ check_record(struct hte_review *review, const char *id, const Stored *stored)
             check_post(&visit, &change, stored->posts[k]);
         }
     }
+    if (is_own && stored->format == HTE_FORMAT_ROWS) {
+        hte_row_search_add(review, id, hte_bytes(stored->backlog), on_misread,
+                           &visit);
+    }
 }
 
 /* The page ends at a state on which the migration is to be tried. */
@@ -256,6 +261,35 @@ static void read_page(struct hte_review *review)
                                      .visit = on_record,
                                      .done = on_page,
                                      .arg = review});
+}
+
+/* ---- rows ---------------------------------------------------------------- */
+
+static bool needs_rows(const struct hte_review *review)
+{
+    return hte_row_search_id(&review->search.rows) != NULL;
+}
+
+static void
+on_rows(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
+{
+    struct hte_review *review = arg;
+    struct visit visit = {review, hte_row_search_id(&review->search.rows)};
+
+    if (end_wait(review) && err == HT_OK) {
+        hte_row_search_take(review, rows, count, on_misread, &visit);
+        note_progress(review);
+    }
+}
+
+static void read_rows(struct hte_review *review)
+{
+    const struct hte_row_search *s = &review->search.rows;
+    const struct hte_range range = hte_row_search_range(s);
+
+    review->waits = true;
+    hte_storage_read_rows(review->type, hte_row_search_id(s), &range, on_rows,
+                          review);
 }
 
 /* ---- the migration ------------------------------------------------------- */
@@ -375,7 +409,7 @@ static bool needs_records(const struct hte_review *review)
 
     return !review->is_rollback && review->type->abilities.list &&
            !is_decided(review) &&
-           (s->copy.len > 0 ||
+           (s->copy.len > 0 || needs_rows(review) ||
             (!s->at_end && (review->suspects_count > 0 ||
                             review->dropped != 0 || s->needs_migration)));
 }
@@ -406,7 +440,7 @@ bool hte_search_step(struct hte_review *review)
         s->needs_migration = false;
         hte_review_refuse(review, NULL, s->failure);
     }
-    if (s->needs_senders && s->copy.len == 0) {
+    if (s->needs_senders && s->copy.len == 0 && !needs_rows(review)) {
         turn_to_next_sender(review);
     }
     if (!needs_records(review) || gives_up(review)) {
@@ -415,7 +449,9 @@ bool hte_search_step(struct hte_review *review)
     report_progress(review);
     hte_timer_set(review->type->manager, &review->timer, HTE_RETRY_MS);
     if (!review->waits) {
-        (s->copy.len > 0 ? try_migration : read_page)(review);
+        (s->copy.len > 0      ? try_migration
+         : needs_rows(review) ? read_rows
+                              : read_page)(review);
     }
     return true;
 }
@@ -429,5 +465,7 @@ void hte_search_reset(struct hte_review *review)
     }
     review->outdated = review->waits;
     hti_bytes_fini(&review->search.copy);
+    hti_bytes_fini(&review->search.rows.prefixes);
+    hti_bytes_fini(&review->search.rows.ids);
     review->search = (struct hte_search){0};
 }

@@ -251,6 +251,29 @@ static void list_methods(struct listing *l, const struct hte_change *c)
     }
 }
 
+static void
+list_table(struct listing *l, const struct hte_change *c, const char *name)
+{
+    const struct hte_views v = hte_views_of_table(c, hti_bytes_of(name));
+
+    if (v.was.message != NULL && v.next.message != NULL) {
+        list_message(l, &v);
+    } else if (v.was.message != NULL) {
+        find(l, HTE_NOTED,
+             "the table %s was removed or renamed, and its rows stay stored",
+             name);
+    }
+}
+
+static void list_tables(struct listing *l, const struct hte_change *c)
+{
+    const Message *tables = hte_form_message(c->was, HTE_TABLES);
+
+    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
+        list_table(l, c, tables->fields[i]->name);
+    }
+}
+
 static void note_misread(void *arg, enum hte_verdict verdict, const char *text)
 {
     (void)text;
@@ -263,6 +286,16 @@ bool hte_change_misreads_posts(const struct hte_change *change)
 
     list_methods(&(struct listing){.fn = note_misread, .arg = &misreads},
                  change);
+    return misreads;
+}
+
+bool hte_change_misreads_table(const struct hte_change *change,
+                               const char *table)
+{
+    bool misreads = false;
+
+    list_table(&(struct listing){.fn = note_misread, .arg = &misreads}, change,
+               table);
     return misreads;
 }
 
@@ -295,5 +328,6 @@ void hte_change_list(const struct hte_change *change,
     } else if (v.was.message != NULL) {
         find(&l, HTE_NOTED, "the type no longer has a state");
     }
+    list_tables(&l, change);
     list_methods(&l, change);
 }

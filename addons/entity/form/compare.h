@@ -38,13 +38,20 @@ void hte_change_list(const struct hte_change *change,
                      void *arg);
 /* Returns whether `next` could misread the request of a method. */
 bool hte_change_misreads_posts(const struct hte_change *change);
-/* These two functions call fn for each value that `next` would misread in a
- * packed state, and in the packed request of a post.  The text is the rest of a
- * sentence that begins with the entity's name. */
+/* Returns whether it could misread a row of this table. */
+bool hte_change_misreads_table(const struct hte_change *change,
+                               const char *table);
+/* These three functions call fn for each value that `next` would misread in a
+ * packed state, in a row, and in the packed request of a post.  The text is the
+ * rest of a sentence that begins with the entity's name. */
 void hte_change_check_state(const struct hte_change *change,
                             ht_bytes state,
                             hte_finding_fn fn,
                             void *arg);
+void hte_change_check_row(const struct hte_change *change,
+                          ht_entity_row row,
+                          hte_finding_fn fn,
+                          void *arg);
 void hte_change_check_post(const struct hte_change *change,
                            const char *method,
                            ht_bytes request,

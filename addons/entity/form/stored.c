@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stored.c - looks for the values that new code would misread, in a packed
- * state or in the arguments of a stored post. */
+ * state, in a row, or in the arguments of a stored post. */
 #include <stdarg.h>
 
 #include "addons/entity/form/view.h"
@@ -10,10 +10,11 @@
 struct search {
     hte_finding_fn fn;
     void *arg;
-    const char *method; /* of the post; NULL in a state */
+    const char *method; /* of the post; NULL in a state or a row */
+    bool is_row;
 };
 
-/* A migration does not convert a post, so the advice is for states only. */
+/* A migration converts no post and no row, so the advice is for states only. */
 __attribute__((format(printf, 3, 4))) static void
 report(const struct search *s, const char *advice, const char *format, ...)
 {
@@ -28,6 +29,10 @@ report(const struct search *s, const char *advice, const char *format, ...)
             text, sizeof(text),
             "has a post to %s that %s; keep the request while such posts wait",
             s->method, fact);
+    } else if (s->is_row) {
+        (void)hti_utf8_format(text, sizeof(text),
+                              "has a row that %s; use a new field or table",
+                              fact);
     } else {
         (void)hti_utf8_format(text, sizeof(text), "%s; %s", fact, advice);
     }
@@ -91,7 +96,7 @@ static void check_set(const struct search *s,
                       const Field *was,
                       ht_bytes packed)
 {
-    if (v->next.form->migrates_to <= v->now.form->version) {
+    if (s->is_row || v->next.form->migrates_to <= v->now.form->version) {
         report(s, "add a migration that takes its old type",
                "stores %s%s as a list, whose order and duplicates a set loses",
                v->path, was->name);
@@ -202,8 +207,30 @@ void hte_change_check_state(const struct hte_change *change,
 
     if (state.len > 0 && v.was.message != NULL && v.next.message != NULL &&
         (is_migrated || change->was->version < to)) {
-        check(&(struct search){fn, arg, NULL}, &v, state);
+        check(&(struct search){fn, arg, NULL, false}, &v, state);
     }
+}
+
+/* The key of a row is TABLE/KEY, and is no part of its packed value. */
+void hte_change_check_row(const struct hte_change *change,
+                          ht_entity_row row,
+                          hte_finding_fn fn,
+                          void *arg)
+{
+    const struct search s = {fn, arg, NULL, true};
+    const struct hte_views v =
+        hte_views_of_table(change, (ht_bytes){row.key, strcspn(row.key, "/")});
+    const Field *key = hte_view_field(&v.was, HTE_TABLE_KEY_FIELD);
+    char types[HTE_FINDING_MAX];
+
+    if (key == NULL || v.next.message == NULL) {
+        return;
+    }
+    if (hte_views_judge(&v, key) == HTE_MISREAD) {
+        hte_views_tell_types(&v, key, types);
+        report(&s, "", "stores %s", types);
+    }
+    check(&s, &v, row.value);
 }
 
 void hte_change_check_post(const struct hte_change *change,
@@ -215,6 +242,6 @@ void hte_change_check_post(const struct hte_change *change,
     const struct hte_views v = hte_views_of_request(change, method);
 
     if (v.was.message != NULL && v.next.message != NULL) {
-        check(&(struct search){fn, arg, method}, &v, request);
+        check(&(struct search){fn, arg, method, false}, &v, request);
     }
 }

@@ -102,6 +102,30 @@ struct hte_views hte_views_of_request(const struct hte_change *c,
                               .next = request_of(c->next, method)};
 }
 
+static struct hte_view table_of(const struct hte_form *form, ht_bytes name)
+{
+    const Message *tables = hte_form_message(form, HTE_TABLES);
+    const struct hte_view view = {.form = form};
+
+    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
+        if (hti_bytes_equal(hti_bytes_of(tables->fields[i]->name), name)) {
+            return inner_view(&view, tables->fields[i]);
+        }
+    }
+    return view;
+}
+
+struct hte_views hte_views_of_table(const struct hte_change *c, ht_bytes name)
+{
+    struct hte_views v = {.was = table_of(c->was, name),
+                          .now = table_of(c->now, name),
+                          .next = table_of(c->next, name)};
+
+    (void)hti_utf8_format(v.path, sizeof(v.path), "%.*s.", (int)name.len,
+                          (const char *)name.data);
+    return v;
+}
+
 /* Python's maps, tuples and nested lists are messages whose fields count from
  * 1, and its classes have hashed numbers.  Neither can read the other. */
 static bool are_strangers(struct hte_view a, struct hte_view b)

@@ -48,6 +48,8 @@ struct hte_views hte_views_of_state(const struct hte_change *c,
                                     bool is_migrated);
 struct hte_views hte_views_of_request(const struct hte_change *c,
                                       const char *method);
+/* Shows the rows of one table, which each of the forms may lack. */
+struct hte_views hte_views_of_table(const struct hte_change *c, ht_bytes name);
 /* Judges the change of the type of a field of `was`. */
 enum hte_verdict hte_views_judge(const struct hte_views *v, const Field *was);
 struct hte_enums hte_views_enums(const struct hte_views *v, const Field *was);
