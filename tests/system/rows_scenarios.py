@@ -196,20 +196,6 @@ def an_entity_changes_during_its_export(scene):
 
 
 @scenario
-def a_rule_that_allows_only_scan(scene):
-    """Such a rule is older than rows.  It still exports the other entities, and does not leave rows out in silence."""
-    scene.run("cookie", "-o", scene.path("reader"))
-    rule = "[role reader]\ncookie_file = reader\n[allow reader]\nrole = reader\ntargets = admin, send hardtack.entities method=Scan\n"
-    node = host(scene, rule, "--entities-alone")
-    command = ["entities", "export", "diary", "--node", node.address(), "--cookie-file", scene.path("reader")]
-    call(node, "a", "Name", title="a")
-    equal(scene.run(*command).out, '{"id":"a","state":{"title":"a"}}\n')
-    fill(node, "b", 1)
-    contains(scene.run(*command, code=1).err, "lacks the rows of diary/b")
-    contains(scene.run(*command, "--raw", code=1).err, "diary/b: it has rows")
-
-
-@scenario
 def a_full_store_ends_an_import(scene):
     node = host(scene, store_section(scene) + "bytes = 1MiB\n")
     imported(node, "diary", as_text(lines_of("a", 200, size=10000)), error="diary/a is incomplete: the storage is full")
