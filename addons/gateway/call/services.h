@@ -26,6 +26,7 @@ struct gw_service {
 };
 /* Takes ownership of description, also on failure.  NULL without memory. */
 struct gw_service *gw_service_new(Hardtack__Admin__Description *description);
+struct gw_service *gw_service_ref(struct gw_service *service); /* returns it */
 void gw_service_unref(struct gw_service *service); /* does nothing for NULL */
 /* Returns the method with that name, or NULL if the service has none. */
 const Hardtack__Admin__Method *
@@ -61,5 +62,9 @@ struct gw_service *gw_services_find(struct gw_services *services, ht_ref ref);
 void gw_services_add(struct gw_services *services,
                      ht_ref ref,
                      struct gw_service *service);
+/* Exchanges the caller's reference for one to the cached service that has the
+ * same description.  If there is none, this service becomes the cached one. */
+void gw_services_share(struct gw_services *services,
+                       struct gw_service **service);
 
 #endif /* GW_CALL_SERVICES_H */
