@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// An app that the real Vite has built runs in the three ways of docs/javascript.md.
+// An app that the real Vite has built runs in the three ways of docs/javascript.md, and one of SvelteKit runs with the policy of docs/gateway.md.
 "use strict";
 const assert = require("node:assert");
 const { execFileSync, spawn } = require("node:child_process");
@@ -11,25 +11,49 @@ const TOOLS = path.join(ROOT, "build", "vite");
 const VITE = path.join(TOOLS, "node_modules", "vite", "bin", "vite.js");
 const LIMIT_MS = 120000;
 const DATA_BYTES = 3000000;
+// (module (func (export "f") (result i32) i32.const 42))
+const WASM = Buffer.from("0061736d010000000105016000017f03020100070501016600000a06010400412a0b", "hex");
 
 // Vite puts the small font into the style sheet as a data: URL.  The picture and the second script become files in assets/.
+// CodeMirror inserts its styles while it runs.
 const APP = {
   "package.json": '{"type": "module", "dependencies": {"hardtack": "*"}}',
   "index.html": '<!doctype html><link rel="icon" href="data:,"><script type="module" src="/main.js"></script><p></p>',
   "main.js": `import { connect } from "hardtack";
+import { EditorView } from "@codemirror/view";
 import "./style.css";
+import instantiate from "./answer.wasm?init";
 import picture from "./a picture.svg";
+new EditorView({ doc: "an editor", parent: document.body });
+const wasm = await instantiate();
 const { title } = await import("./title.js");
 const image = Object.assign(new Image(), { src: picture });
 await image.decode();
 const data = await (await fetch("/data/large.json")).text();
 const { value } = await connect(import.meta.env.VITE_GATEWAY).call("calculator", "Div", { a: 10, b: 4 });
-document.querySelector("p").textContent = [title, location.pathname, image.width, data.length, value].join(" ");`,
+document.querySelector("p").textContent = [title, location.pathname, image.width, data.length, value, wasm.exports.f()].join(" ");`,
+  "answer.wasm": WASM,
   "title.js": 'export const title = "first";',
   "style.css": '@font-face { font-family: own; src: url("./own.woff2"); } p { font-family: own; color: rgb(1, 2, 3); }',
   "own.woff2": "A browser must be allowed to read this before it can reject it.",
   "a picture.svg": `<svg xmlns="http://www.w3.org/2000/svg" width="33" height="33">${"<g/>".repeat(2000)}</svg>`,
   "public/data/large.json": " ".repeat(DATA_BYTES),
+};
+
+const SVELTE_APP = {
+  "package.json": APP["package.json"],
+  "vite.config.js": 'import { sveltekit } from "@sveltejs/kit/vite"; export default { plugins: [sveltekit()] };',
+  "svelte.config.js": 'import adapter from "@sveltejs/adapter-static"; export default { kit: { adapter: adapter({ precompress: true }) } };',
+  "src/app.html": '<!doctype html><head><link rel="icon" href="data:,">%sveltekit.head%</head><body><div>%sveltekit.body%</div></body>',
+  "src/routes/+layout.js": "export const prerender = true;",
+  "src/routes/+page.svelte": '<h1>home</h1><a href="/about">onward</a>',
+  "src/routes/about/+page.svelte": `<script>
+  import { connect } from "hardtack";
+  import { onMount } from "svelte";
+  let value = $state("unknown");
+  onMount(async () => { value = (await connect().call("calculator", "Div", { a: 10, b: 4 })).value; });
+</script>
+<h1>The quotient is {value}</h1><a href="/">back</a>`,
 };
 
 // Vite has a folder of its own, so that the other scenarios need not install it.
@@ -47,10 +71,11 @@ function write(scene, name, text) {
   fs.writeFileSync(scene.path(`app/${name}`), text);
 }
 
-function makeApp(scene) {
+function makeApp(scene, files = APP) {
   install();
-  for (const [name, text] of Object.entries(APP)) write(scene, name, text);
+  for (const [name, text] of Object.entries(files)) write(scene, name, text);
   fs.cpSync(path.join(ROOT, "bindings", "js"), scene.path("app/node_modules/hardtack"), { recursive: true });
+  fs.symlinkSync(path.join(TOOLS, "node_modules"), scene.path("node_modules"));
 }
 
 // gateway is the argument of the app's connect().
@@ -75,7 +100,8 @@ function startGateway(scene, settings = "") {
 }
 
 async function works(page, title = "first") {
-  await page.getByText(`${title} /rooms/7 33 ${DATA_BYTES} 2.5`).waitFor();
+  await page.getByText(`${title} /rooms/7 33 ${DATA_BYTES} 2.5 42`).waitFor();
+  assert.strictEqual(await page.$eval(".cm-editor", (editor) => getComputedStyle(editor).display), "flex");
   assert.strictEqual(await page.$eval("p", (p) => document.fonts.ready.then(() => getComputedStyle(p).color)), "rgb(1, 2, 3)");
 }
 
@@ -122,8 +148,33 @@ async function fromAnotherOrigin(scene) {
   assert.strictEqual(await post("/events/logout", "include"), 200);
 }
 
+async function svelteKit(scene) {
+  const settings = "pages = app/build\nweb_app = yes\n";
+  const policy = /^page_policy = .*\n/m.exec(fs.readFileSync(path.join(ROOT, "docs", "gateway.md"), "utf8"))[0];
+  makeApp(scene, SVELTE_APP);
+  execFileSync(process.execPath, [VITE, "build"], { ...optionsOf(scene), stdio: "pipe", timeout: LIMIT_MS });
+  assert.ok(fs.existsSync(scene.path("app/build/about.html.br")));
+
+  const node = await startGateway(scene, settings + policy);
+  assert.match(await (await fetch(node.url("/about"))).text(), /The quotient is unknown/);
+  const page = await scene.page(node.url("/about"));
+  await page.getByText("The quotient is 2.5").waitFor();
+  await page.getByRole("link", { name: "back" }).click();
+  await page.getByRole("heading", { name: "home" }).waitFor();
+  await page.reload();
+  await page.getByRole("link", { name: "onward" }).click();
+  await page.getByText("The quotient is 2.5").waitFor();
+  await page.close();
+  await node.stop();
+  assert.doesNotMatch(node.log(), /HT-GATEWAY-HINT/);
+
+  const withoutPolicy = await startGateway(scene, settings);
+  await scene.until("the log names the setting", () => /HT-GATEWAY-HINT.*about\.html.*page_policy/.test(withoutPolicy.log()));
+}
+
 module.exports = {
   "vite: an app runs from the gateway, and is replaced": fromTheGateway,
   "vite: an app runs from its development server": fromTheDevelopmentServer,
   "vite: an app runs from another origin": fromAnotherOrigin,
+  "vite: the static output of SvelteKit runs from the gateway": svelteKit,
 };
