@@ -36,6 +36,14 @@ def rows_of_websockets(scene):
 
 
 @scenario
+def rows_of_rooms(scene):
+    """The tabs fail if a line is lost, doubled or out of order."""
+    done = run(sys.executable, "-B", ROOT / "bench/run-rooms", "--alone", "--scale", "0.02", "--rounds", "1", "--build", scene.build, limit_s=600)
+    equal(done.code, 0, f"the status after\n{done.out}{done.err}")
+    equal(re.findall(r"^rooms, (.*?) +cpu_us +hardtack \d.* python \d", done.out, re.MULTILINE), ["chat", "large room", "match"], done.out)
+
+
+@scenario
 def a_lead_is_over_the_best_rival(_):
     """The rival is the one with the best median in its best setting.  Less is better for a time, and more for a rate."""
     code = """if True:
