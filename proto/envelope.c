@@ -87,6 +87,28 @@ static bool skip_unknown(struct hti_pb_in *in,
 
 #define BIT(number) (1u << (number))
 
+/* Skips the key if it comes next.  The key must fit into two bytes. */
+static inline bool take_key(struct hti_pb_in *in, uint32_t key)
+{
+    size_t len = key < 0x80 ? 1 : 2;
+    uint64_t bytes = len == 1 ? key : (key & 0x7f) | 0x80 | key >> 7 << 8;
+
+    if ((size_t)(in->end - in->p) < len || hti_get_le(in->p, len) != bytes) {
+        return false;
+    }
+    in->p += len;
+    return true;
+}
+
+/* Reads the next field if it has this key, and is false if that field is
+ * malformed.  A decoder first tries the usual fields in its encoder's order,
+ * because a constant key halves their cost.  Its loop would call the same
+ * function with the same key, so the result is the same for every input.
+ *
+ * The two outer messages do without this.  hti_envelope_decode() is flattened,
+ * and would get a further copy of each inner decoder. */
+#define USUAL(field, in, key, ret) (!take_key(in, key) || field(in, key, ret))
+
 static inline bool take_string(struct hti_pb_in *in, ht_bytes *ret)
 {
     return hti_pb_len(in, ret) && hti_utf8_valid_short(ret->data, ret->len);
@@ -154,6 +176,12 @@ static bool decode_cast(ht_bytes body, struct hti_wire_cast *ret)
     struct hti_pb_in in = hti_pb_open(body);
     uint32_t key;
 
+    if (!USUAL(cast_field, &in, MESSAGE_TO, ret) ||
+        !USUAL(cast_field, &in, MESSAGE_WHAT, ret) ||
+        !USUAL(cast_field, &in, CAST_VARIANT, ret) ||
+        !USUAL(cast_field, &in, MESSAGE_FROM, ret)) {
+        return false;
+    }
     while (in.p != in.end) {
         if (!hti_pb_key(&in, &key) || !cast_field(&in, key, ret)) {
             return false;
@@ -190,6 +218,14 @@ static bool decode_call(ht_bytes body, struct hti_wire_call *ret)
     struct hti_pb_in in = hti_pb_open(body);
     uint32_t key;
 
+    if (!USUAL(call_field, &in, MESSAGE_TO, ret) ||
+        !USUAL(call_field, &in, MESSAGE_WHAT, ret) ||
+        !USUAL(call_field, &in, CALL_TAG, ret) ||
+        !USUAL(call_field, &in, CALL_TIMEOUT, ret) ||
+        !USUAL(call_field, &in, CALL_VARIANT, ret) ||
+        !USUAL(call_field, &in, MESSAGE_FROM, ret)) {
+        return false;
+    }
     while (in.p != in.end) {
         if (!hti_pb_key(&in, &key) || !call_field(&in, key, ret)) {
             return false;
@@ -229,6 +265,11 @@ static bool decode_reply(ht_bytes body, struct hti_wire_reply *ret)
     struct hti_pb_in in = hti_pb_open(body);
     uint32_t key;
 
+    if (!USUAL(reply_field, &in, REPLY_TO, ret) ||
+        !USUAL(reply_field, &in, REPLY_TAG, ret) ||
+        !USUAL(reply_field, &in, REPLY_WHAT, ret)) {
+        return false;
+    }
     while (in.p != in.end) {
         if (!hti_pb_key(&in, &key) || !reply_field(&in, key, ret)) {
             return false;

@@ -551,6 +551,12 @@ ht_err hti_session_receive(struct hti_session *session,
         session->received_ms = now_ms;
     }
     while (err == HT_OK) {
+        /* The usual frame needs none of the steps below. */
+        if (session->state == HTI_SESSION_OPEN && session->peer.hardtack &&
+            hti_reader_next_small(&session->reader, &bytes, &len, &payload)) {
+            err = hti_session_dispatch(session, now_ms, &payload, false);
+            continue;
+        }
         found = session->peer.erlang && session->state == HTI_SESSION_OPEN
                     ? hti_erl_session_next(session, &bytes, &len, &payload)
                     : hti_reader_next(&session->reader, &bytes, &len, &payload);

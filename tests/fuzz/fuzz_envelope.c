@@ -4,7 +4,8 @@
  * that docs/protocol.md lists.  What we take, encoded again and decoded, is
  * what it was.
  *
- * Input: one payload.
+ * Input: one payload.  It is also tried as the fields of a message, for which
+ * the decoder's shortcut and its loop must agree.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "base/text/utf8.h"
 #include "proto/control.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/proto/usual.h"
 
 /* ---- reasons to differ -------------------------------------------------- */
 
@@ -323,6 +325,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     Hardtack__Wire__NetworkMessage *theirs =
         hardtack__wire__network_message__unpack(NULL, size, data);
 
+    require(shortcut_agrees_with_loop(data, size));
     walk(NETWORK, data, size, &t);
     if (err == HT_OK && theirs == NULL) {
         require(t.long_varint || t.group || t.repeated ||

@@ -74,7 +74,11 @@ static size_t feed(struct hti_reader *reader,
     size_t len = max;
 
     if (room == 0) {
-        *ret_got = hti_reader_next(reader, &p, &len, payload);
+        /* Half of the pieces meet the shortcut first, as in an open session. */
+        *ret_got =
+            max % 2 == 0 && hti_reader_next_small(reader, &p, &len, payload)
+                ? 1
+                : hti_reader_next(reader, &p, &len, payload);
         require(p + len == at + max && (*ret_got != 0 || len == 0));
         return max - len;
     }

@@ -2,6 +2,7 @@
 #include "tests/proto/wire.h"
 
 #include "proto/pb.h"
+#include "tests/proto/usual.h"
 
 #define ROUNDS 2000
 
@@ -302,6 +303,28 @@ TEST(test_fields_come_in_any_order)
     assert_int_equal(e.u.cast.to, 5);
     check_text(e.u.cast.variant, "A");
     check_text(e.u.cast.what, "h");
+}
+
+/* These are the usual fields of a Cast, a Call and a CallReply.  Each byte gets
+ * each value, and the fields end at each later byte. */
+TEST(test_the_shortcut_for_usual_fields_changes_no_result)
+{
+    static const char *const usual[] = {"088101120278791a02476fc03e8202",
+                                        "08810112017818072088272a02476fc03e05",
+                                        "08810110071a027879"};
+
+    for (size_t i = 0; i < sizeof usual / sizeof usual[0]; i++) {
+        for (size_t at = 0; at < strlen(usual[i]) / 2; at++) {
+            struct bytes fields = from_hex(usual[i]);
+
+            for (unsigned value = 0; value <= UINT8_MAX; value++) {
+                fields.data[at] = (uint8_t)value;
+                for (size_t len = at; len <= fields.len; len++) {
+                    CHECK(shortcut_agrees_with_loop(fields.data, len));
+                }
+            }
+        }
+    }
 }
 
 TEST(test_the_last_of_a_field_wins)

@@ -226,4 +226,41 @@ TEST(test_no_memory_for_a_frame)
     hti_alloc_fail_after(0);
 }
 
+/* The reader has taken `before` bytes, and `missing` ones have not arrived. */
+static bool
+is_taken_directly(size_t n, uint64_t limit, size_t before, size_t missing)
+{
+    size_t len, offered;
+    uint8_t *stream = stream_of(n, &len);
+    const uint8_t *at = stream;
+    struct hti_reader reader;
+    struct hti_payload payload;
+    bool is_taken;
+
+    hti_reader_init(&reader, limit);
+    assert_int_equal(hti_reader_next(&reader, &at, &before, &payload), 0);
+    at = stream;
+    offered = len -= missing;
+    is_taken = hti_reader_next_small(&reader, &at, &len, &payload);
+    CHECK(len == (is_taken ? 0 : offered) && at + len == stream + offered);
+    CHECK(!is_taken || (payload.data == stream + HTI_FRAME_HEAD &&
+                        payload.len == n && payload.owner == NULL));
+    hti_reader_fini(&reader);
+    free(stream);
+    return is_taken;
+}
+
+TEST(test_only_a_whole_small_frame_is_taken_directly)
+{
+    CHECK(is_taken_directly(0, 20, 0, 0));
+    CHECK(is_taken_directly(20, 20, 0, 0));
+    CHECK(!is_taken_directly(21, 20, 0, 0));
+    CHECK(is_taken_directly(HTI_INPLACE_MAX, UINT64_MAX, 0, 0));
+    CHECK(!is_taken_directly(HTI_INPLACE_MAX + 1, UINT64_MAX, 0, 0));
+    for (size_t part = 1; part < HTI_FRAME_HEAD + 20; part++) {
+        CHECK(!is_taken_directly(20, UINT64_MAX, part, 0));
+        CHECK(!is_taken_directly(20, UINT64_MAX, 0, part));
+    }
+}
+
 CHECK_MAIN(NULL, NULL)
