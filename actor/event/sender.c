@@ -57,3 +57,18 @@ uint32_t hti_rt_sender(const ht_node *node, uint64_t from)
     return from != 0 ? hti_sender_of_actor(node, from)
                      : ht_sender_id((uintptr_t)&hti_thread);
 }
+
+uint64_t hti_sender_callback(const ht_node *node)
+{
+    const ht_actor *a = hti_caller(node);
+
+    if (a == NULL || a->has_inbox || a->lifecycle != HTI_LIFECYCLE_ALIVE ||
+        a->sender != ht_sender_id(a->self_pid)) {
+        return 0;
+    }
+    /* After a handoff another thread counts the slices, which only changes the
+     * number early. */
+    return atomic_load_explicit(&hti_thread.sched->slices, memory_order_relaxed)
+               << 32 |
+           (uint32_t)atomic_load_explicit(&a->handled, memory_order_relaxed);
+}
