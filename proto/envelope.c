@@ -554,6 +554,18 @@ cast_sizes(const struct hti_wire_cast *cast)
                 bytes_size(CAST_TO_LISTS, cast->to_lists));
 }
 
+static inline __attribute__((always_inline)) uint8_t *
+put_cast(uint8_t *p, const struct hti_wire_cast *cast)
+{
+    p = put_head(p, cast);
+    p = put_bytes(p, CAST_VARIANT, cast->variant);
+    p = put_tail(p, cast);
+    p = put_bytes(p, CAST_TO_MANY, cast->to_many);
+    p = put_bytes(p, CAST_TO_LISTS, cast->to_lists);
+    p = put_bytes(p, MESSAGE_TRACE, cast->trace);
+    return put_uint(p, MESSAGE_RESTRICTION, cast->restriction);
+}
+
 static inline __attribute__((always_inline)) struct hti_frame *
 encode_cast(const struct hti_wire_cast *cast,
             const struct sizes *s,
@@ -563,17 +575,9 @@ encode_cast(const struct hti_wire_cast *cast,
     uint8_t *p;
     struct hti_frame *frame = begin(s, NODE_CAST, pair, room, &p);
 
-    if (frame == NULL) {
-        return NULL;
+    if (frame != NULL) {
+        end(frame, put_cast(p, cast));
     }
-    p = put_head(p, cast);
-    p = put_bytes(p, CAST_VARIANT, cast->variant);
-    p = put_tail(p, cast);
-    p = put_bytes(p, CAST_TO_MANY, cast->to_many);
-    p = put_bytes(p, CAST_TO_LISTS, cast->to_lists);
-    p = put_bytes(p, MESSAGE_TRACE, cast->trace);
-    p = put_uint(p, MESSAGE_RESTRICTION, cast->restriction);
-    end(frame, p);
     return frame;
 }
 
@@ -597,6 +601,32 @@ struct hti_frame *hti_frame_cast_with_room(const struct hti_wire_cast *cast,
     room = len >= len_max ? 0 : room < len_max - len ? room : len_max - len;
     *ret_capacity = len + room;
     return encode_cast(cast, &s, pair, room);
+}
+
+bool hti_frame_append_cast(struct hti_frame *bundle,
+                           size_t capacity,
+                           const struct hti_wire_cast *m)
+{
+    /* With this copy, the compiler drops the code for all other fields. */
+    const struct hti_wire_cast cast = {.to = m->to,
+                                       .what = m->what,
+                                       .variant = m->variant,
+                                       .metadata = m->metadata,
+                                       .from = m->from,
+                                       .to_name = m->to_name,
+                                       .restriction = m->restriction};
+    struct sizes s = cast_sizes(&cast);
+    uint8_t *p = bundle->bytes + bundle->len;
+
+    if (bundle->len + HTI_FRAME_HEAD + s.network > capacity) {
+        return false;
+    }
+    bundle->len += (uint32_t)(HTI_FRAME_HEAD + s.network);
+    bundle->bundled++;
+    hti_put_be(p, s.network, HTI_FRAME_HEAD);
+    p = hti_pb_put_uint(p + HTI_FRAME_HEAD, NETWORK_NODE, s.node);
+    end(bundle, put_cast(hti_pb_put_uint(p, NODE_CAST, s.message), &cast));
+    return true;
 }
 
 static struct sizes call_sizes(const struct hti_wire_call *call)

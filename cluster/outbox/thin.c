@@ -5,6 +5,8 @@
 
 #include <sys/param.h>
 
+#include "cluster/outbox/bundle.h"
+
 #define MS UINT64_C(1000000)
 /* The bound has this many bytes beyond those that the rate gives it. */
 #define BASE_BYTES     (UINT64_C(2) * 1024)
@@ -15,6 +17,10 @@
 #define MEASURED_NS_MIN (50 * MS)
 /* The queue stands if the window was full in so many measurements in a row. */
 #define STANDING_TIMES 2
+
+/* A thin line cuts the frames above hti_queues_thin_window(). */
+_Static_assert(HTI_BUNDLE_BYTES_MAX <= 4 * STEP_BYTES_MIN,
+               "the thinnest line must not cut a bundle into fragments");
 
 /* The peer takes a window of the bound's size in this time.  The quarter of a
  * second keeps an irregular line busy. */

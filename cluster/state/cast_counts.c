@@ -115,6 +115,7 @@ static void read_cast_counts(ht_metric_rows *rows, void *node)
     sum = c->closed;
     TAILQ_FOREACH (link, &c->links, entry) {
         if (link->peer != NULL) {
+            hti_outbox_seal(link->outbox);
             (void)add(&sum, link);
         }
     }
