@@ -10,7 +10,7 @@
 static void play_any_traffic(void)
 {
     static void (*const plays[])(void) = {play_casts, play_casts, play_calls,
-                                          play_ends};
+                                          play_ends, play_bundles};
 
     plays[shuffle_random(sizeof(plays) / sizeof(*plays))]();
 }

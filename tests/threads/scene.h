@@ -145,6 +145,7 @@ extern atomic_uint echoed;
 /* ---- traffic that several scenes use ------------------------------------ */
 
 void play_casts(void);
+void play_bundles(void);
 void play_calls(void);
 void play_ends(void);
 
