@@ -52,7 +52,7 @@ def bystanders_succeed(flood, scene, link):
 
 FLOODS = ["none", "small-casts", "casts-of-4k", "notified-casts", "waiting-casts", "waiting-casts-of-256k", "oversized-cast", "broadcasts",
           "forwards", "large-calls", "oversized-call", "crowd-of-callers", "small-calls", "calls-at-limit", "large-replies", "small-replies",
-          "streams", "joins"]
+          "streams", "joins", "changing-receivers"]
 NEVER_FULL = ["none", "waiting-casts-of-256k", "calls-at-limit", "streams"]
 # These cells have a flood and a bystander.
 BYSTANDER_LIMITS = [
@@ -60,7 +60,7 @@ BYSTANDER_LIMITS = [
     Limit(Cells("calls-at-limit", "call|large-call|store|entity"), "docs/limits.md", "The setting `calls` is one count for all callers."),
     Limit(Cells("joins", "store|entity"), "docs/limits.md", "A flood of joins and leaves delays all messages"),
 ]
-SLICES = {"ci": [Cells("waiting-casts|small-casts|large-replies|small-calls", "slow")]}
+SLICES = {"ci": [Cells("waiting-casts|small-casts|large-replies|small-calls|changing-receivers", "slow")]}
 LINKS = {"loopback": Link(is_slow=False), "slow": Link(), "encrypted": Link(is_encrypted=True),
          "subprocess": Link(floods_from_subprocess=True)}
 table.add_cells(__name__, {flood: functools.partial(bystanders_succeed, flood) for flood in FLOODS}, LINKS, [], SLICES, BYSTANDER_LIMITS)

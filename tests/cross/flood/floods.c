@@ -45,6 +45,8 @@ static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call call)
 }
 
 const ht_behavior answering = {.handle = answer};
+/* It must not wait, or its casts would pass no bundle of another scheduler. */
+static const ht_behavior changing;
 
 ht_ref spawn(ht_node *node,
              const char *name,
@@ -62,7 +64,8 @@ ht_ref spawn(ht_node *node,
                   &(ht_actor_spec){.name = name,
                                    .behavior = with_state,
                                    .arg = state,
-                                   .waits = behavior != &answering},
+                                   .waits = behavior != &answering &&
+                                            behavior != &changing},
                   &ref));
     MUST(group != NULL ? ht_group_join(node, NULL, group, ref) : HT_OK);
     return ref;
@@ -111,6 +114,31 @@ static ht_err cast_and_retry(ht_actor *self, const ht_msg *msg, ht_call call)
         }
     }
     return HT_OK;
+}
+
+/* These casts travel in bundles (cluster/outbox/bundle.h). */
+static ht_err cast_to_each(ht_actor *self, const ht_event *timer)
+{
+    const struct flooder *f = ht_state(self);
+    ht_node *node = ht_actor_node(self);
+    ht_ref crowd[CROWD_MEMBERS];
+
+    (void)timer;
+    if (ht_group_members(node, NULL, CROWD, crowd, CROWD_MEMBERS) ==
+        CROWD_MEMBERS) {
+        for (unsigned i = 0;
+             i < 5000 && ht_cast(node, crowd[i % CROWD_MEMBERS], "0", payload,
+                                 f->flood->len) == HT_OK;
+             i++) {
+        }
+    }
+    return HT_OK;
+}
+
+static ht_err start_timer(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    return ht_timer_start(self, 0, 1, NULL, NULL);
 }
 
 static ht_err cast_when_told(ht_actor *self, const ht_event *event)
@@ -287,6 +315,8 @@ static ht_err join_and_leave(ht_actor *self, const ht_msg *msg, ht_call call)
 static const ht_behavior retrying = {.handle = cast_and_retry};
 static const ht_behavior notified = {.handle = cast_until_busy,
                                      .on_event = cast_when_told};
+static const ht_behavior changing = {.handle = start_timer,
+                                     .on_event = cast_to_each};
 static const ht_behavior waiting = {.handle = cast_and_wait};
 static const ht_behavior broadcasting = {.handle = broadcast};
 static const ht_behavior feeding = {.handle = feed_forwarder};
@@ -302,6 +332,7 @@ static const ht_behavior joining = {.handle = join_and_leave};
 static const struct flood floods[] = {
     {"none", NULL, NULL, 0, 0, 0, NULL, 0},
     {"small-casts", &retrying, NULL, 1, 0, 200, NULL, 0},
+    {"changing-receivers", &changing, NULL, 4, 0, 200, NULL, 0},
     {"casts-of-4k", &retrying, NULL, 8, 0, 4000, NULL, 0},
     {"notified-casts", &notified, NULL, 16, 0, MIB, NULL, 0},
     {"waiting-casts", &waiting, NULL, 16, 0, MIB, NULL, 0},
