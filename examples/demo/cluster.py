@@ -21,6 +21,7 @@ import threading
 import time
 
 LIMIT_S = 60
+RESTART_S = 10
 NAMES = ("alpha", "beta", "gamma")
 MEMBERS = ",".join(name + "@demo" for name in NAMES)
 
@@ -264,6 +265,49 @@ class Cluster:
             with open(os.path.join(self.dir, name + ".log"),
                       errors="replace", encoding="utf-8") as log:
                 print("---- the log of %s\n%s" % (name, log.read()[-3000:]))
+
+
+def start_gateway(c: Cluster, name: str) -> None:
+    peers = [word for other, port in c.ports.items() if other != name for word in ("--connect", f"127.0.0.1:{port}")]
+    c.start_member(name, "--config", "node.conf", *peers, "--gateway-port", str(c.gateways.get(name, "any")))
+
+
+def start_gateways(c: Cluster, config: str) -> None:
+    """Starts three members of a store, each with a gateway."""
+    with open(os.path.join(c.dir, "node.conf"), "w", encoding="utf-8") as out:
+        out.write(config)
+    c.form_store(lambda name: start_gateway(c, name))
+
+
+def ended(c: Cluster) -> list[str]:
+    return [name for name in NAMES if c.processes[name].poll() is not None]
+
+
+def restart(c: Cluster) -> None:
+    """A member is ready only with a majority, so all that have ended start together."""
+    names = ended(c)
+    c.forming = True
+    for name in names:
+        start_gateway(c, name)
+    c.forming = False
+    for name in names:
+        c.wait_until_ready(name)
+
+
+def keep_running(c: Cluster) -> None:
+    """Prints the commands that end the nodes, and starts ended nodes again until Ctrl-C."""
+    for name in NAMES:
+        tell(f"kill {c.processes[name].pid}    # {name}")
+    print("\nCtrl-C ends it.", flush=True)
+    try:
+        while True:
+            time.sleep(0.2)
+            if names := ended(c):
+                tell(f"{names[0]} has ended, and starts again in {RESTART_S} s")
+                time.sleep(RESTART_S)
+                restart(c)
+    except KeyboardInterrupt:
+        sys.exit()
 
 
 def main(story, description):
