@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shows a document.  The part of the address after "#" has the document's id, the user's name, and the ports of the gateways.
+import { defaultKeymap } from "@codemirror/commands";
+import { EditorView, keymap, placeholder } from "@codemirror/view";
+import { connect } from "hardtack";
+import { yCollab, yUndoManagerKeymap } from "y-codemirror.next";
+import { Provider } from "./provider.js";
+
+const COLORS = ["#b8384a", "#287a4b", "#8f6400", "#6a4c93", "#00707f", "#a8480f", "#2f62b5"];
+const NAME_MAX = 40;
+
+const given = new URLSearchParams(location.hash.slice(1));
+const id = given.get("document") || "logbook";
+const name = (given.get("user") || "guest").slice(0, NAME_MAX);
+const color = COLORS[name.charCodeAt(0) % COLORS.length];
+const hosts = new Set([location.host, ...(given.get("ports")?.match(/\d+/g) ?? []).map((port) => `${location.hostname}:${port}`)]);
+// The timeout leaves time for another node to take over the documents of one that has died.
+const ht = connect([...hosts].map((host) => `${location.protocol}//${host}`), { timeout: 30000 });
+const provider = new Provider(ht, `document/${id}`, showStatus);
+
+/** @param {string} selector */
+const find = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
+
+function showStatus() {
+  const { node, error, unsent } = provider;
+  const status = error || (node ? `The document lives on ${node}.` : "Joining again. You can go on typing.");
+  document.body.classList.toggle("away", Boolean(error) || !node);
+  // A screen reader would repeat the status at each assignment.
+  if (find("#status").textContent !== status) find("#status").textContent = status;
+  find("#saved").textContent = unsent.length === 0 ? "Saved" : node && !error ? "Saving" : "Not saved";
+}
+
+function showPeople() {
+  find("#people").replaceChildren(...[...provider.awareness.getStates().values()].map(({ user }) => {
+    const person = document.createElement("li");
+    person.textContent = user?.name;
+    person.style.backgroundColor = user?.color;
+    return person;
+  }));
+}
+
+document.title = find("h1").textContent = id;
+provider.awareness.on("change", showPeople);
+provider.awareness.setLocalStateField("user", { name, color, colorLight: `${color}44` });
+new EditorView({
+  parent: find("#editor"),
+  extensions: [
+    // The undo of Yjs takes back only this user's edits.
+    keymap.of([...yUndoManagerKeymap, ...defaultKeymap]),
+    placeholder("Write something. The others see it as you type."),
+    EditorView.lineWrapping,
+    EditorView.contentAttributes.of({ "aria-label": "The document's text" }),
+    yCollab(provider.doc.getText("text"), provider.awareness),
+  ],
+}).focus();
+
+addEventListener("beforeunload", (event) => provider.unsent.length > 0 && event.preventDefault());
+addEventListener("hashchange", () => location.reload());
+addEventListener("pagehide", () => ht.close());
+// The button Back can restore the page from the browser's cache, with its client closed.
+addEventListener("pageshow", (event) => event.persisted && location.reload());

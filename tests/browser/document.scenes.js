@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// The shared text as `make document` starts it.
+"use strict";
+const { execFileSync, spawn } = require("node:child_process");
+const path = require("node:path");
+const { fitsEveryScreen, repeat } = require("./layout.js");
+
+const EXAMPLE = path.join(__dirname, "..", "..", "examples", "document");
+const LIMIT_MS = 90000;
+const ENTRY = "The wind has gone round to the west, and we have set the topsails. The cook reports forty days of hardtack.\n";
+
+const shows = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor({ timeout: LIMIT_MS });
+
+/** Returns functions that open the page of a user, and that find the process of a node. */
+async function start(scene) {
+  execFileSync(path.join(EXAMPLE, "setup"), { timeout: 600000 });
+  const run = spawn(path.join(EXAMPLE, "run"), ["--build", scene.build], { stdio: ["ignore", "pipe", "inherit"] });
+  let said = "";
+  scene.also(() => run.kill());
+  run.stdout.on("data", (data) => { said += data; });
+  await scene.until("the nodes run", () => said.includes("Ctrl-C"), LIMIT_MS);
+  return {
+    async enter(user, options) {
+      const page = await scene.page(new RegExp(`http:\\S+&user=${user}&\\S+`).exec(said)[0], options);
+      await shows(page, "#status", "lives on");
+      return page;
+    },
+    pidsOf: (node) => [...said.matchAll(new RegExp(`${node} +is process (\\d+)`, "g"))].map((found) => Number(found[1])),
+  };
+}
+
+/** Pastes or copies, and returns what the clipboard then has. */
+const clipboard = (page, type, text = "") => page.$eval(".cm-content", (editor, [kind, given]) => {
+  const clipboardData = new DataTransfer();
+  clipboardData.setData("text/plain", given);
+  editor.dispatchEvent(new ClipboardEvent(kind, { clipboardData, bubbles: true, cancelable: true }));
+  return clipboardData.getData("text/plain");
+}, [type, text]);
+
+// The editor draws only the lines in view, so the whole text is copied.
+const has = (scene, page, text) => scene.until("a tab has the whole text", async () => {
+  await page.keyboard.press("Control+a");
+  return await clipboard(page, "copy") === text;
+}, LIMIT_MS);
+
+async function typingThroughAKill(scene) {
+  const { enter, pidsOf } = await start(scene);
+  const [ann, bob] = [await enter("ann"), await enter("bob")];
+  const large = ENTRY.repeat(11000);
+  await clipboard(ann, "paste", large);
+  await has(scene, bob, large);
+  await bob.keyboard.press("Control+Home");
+  let typed = "";
+  const bothType = (words) => {
+    typed += words;
+    return Promise.all([ann.keyboard.type(words), bob.keyboard.type(words.toUpperCase())]);
+  };
+  const node = /lives on (\w+)@/.exec(await ann.textContent("#status"))[1];
+  await bothType("before the kill, ");
+  process.kill(pidsOf(node)[0], "SIGKILL");
+  await bothType("while the node is dead, ");
+  for (const page of [ann, bob]) await shows(page, "body:not(.away) #saved", /^Saved$/);
+  await bothType("and afterwards. ");
+  for (const page of [ann, bob]) await has(scene, page, typed.toUpperCase() + large + typed);
+  await shows(ann, "#people", "bob");
+  await scene.until(`${node} is back`, () => pidsOf(node).length > 1, LIMIT_MS);
+  await has(scene, await enter("cat"), typed.toUpperCase() + large + typed);
+}
+
+async function cursorsAndScreens(scene) {
+  const { enter } = await start(scene);
+  const ann = await enter("ann", { viewport: { width: 1280, height: 720 } });
+  const bob = await enter("bob", { viewport: { width: 390, height: 720 }, colorScheme: "dark" });
+  await clipboard(ann, "paste", `Monday, <b>at sea</b>\n\n${ENTRY}\n${ENTRY}`);
+  await shows(bob, ".cm-line", "<b>at sea</b>");
+  for (const key of ["Control+Home", "ArrowDown", "ArrowDown", "Shift+End"]) await bob.keyboard.press(key);
+  await shows(ann, ".cm-ySelection", "The wind");
+  await shows(bob, ".cm-ySelectionInfo", "ann");
+  await scene.shot(ann, "document");
+  await scene.shot(bob, "document-phone");
+  await bob.goto(new URL("/healthz", bob.url()).href);
+  await ann.locator("#people li", { hasText: "bob" }).waitFor({ state: "detached" });
+  await clipboard(ann, "paste", ENTRY.repeat(50) + "W".repeat(500));
+  await repeat(ann, "#people li", 40);
+  await fitsEveryScreen(scene, ann, "document", { inView: ["h1", "#status", "#saved"] });
+}
+
+module.exports = {
+  "document: two tabs type through a kill": typingThroughAKill,
+  "document: cursors, and a full screen": cursorsAndScreens,
+};
