@@ -68,7 +68,9 @@ static void poll_until(ht_node *node,
     }
 }
 
-/* A call spans two pauses of the loop, so it polls for twice as long. */
+/* Polls for the answer, and then sleeps.  An event loop polls for spin_ns for
+ * one message.  A call needs two, the request and the answer, so the caller
+ * polls for twice as long. */
 static ht_err poll_and_wait(ht_node *node, struct hti_wait *wait, uint32_t ms)
 {
     uint64_t began_ns = hti_now(node);

@@ -33,8 +33,10 @@ void hte_streams_note_refusal(struct hte_entity *e, ht_bytes reason)
         hti_bytes_equal(reason, hti_bytes_of(HTE_STREAMS_CROWDED_TEXT));
 }
 
-/* A write that has not begun yet will show that the token is still valid, so
- * `confirm` needs no read then. */
+/* With `confirm`, items may leave only after this node has checked that it
+ * still owns the shard.  If the entity has a change whose write has not begun,
+ * that write is the check.  Otherwise the items wait for the next read of the
+ * shard's key. */
 void hte_streams_note_question(struct hte_entity *e)
 {
     e->items_check = e->type->spec.confirm && e->version == e->writing_version

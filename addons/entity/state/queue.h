@@ -10,7 +10,7 @@
 #include <hardtack/actor.h>
 #include <sys/queue.h>
 
-/* A list of the letters of instance/instance.h. */
+/* A list of the letters of instance/letter.h. */
 STAILQ_HEAD(hte_letters, hte_letter);
 
 /* A struct embeds a node in order to stand in a queue.  A node is in at most
