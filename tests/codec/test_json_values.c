@@ -41,7 +41,7 @@ static hti_json *parse(const char *text)
 
 static void expect(const hti_json *value, const char *wanted)
 {
-    char *text = hti_json_print_parsed(value);
+    char *text = hti_json_dump_value(value);
 
     assert_non_null(text);
     assert_string_equal(text, wanted);

@@ -92,7 +92,7 @@ void hte_claim_give_up(const struct hte_manager *manager,
 
 /* ---- the front ----------------------------------------------------------- */
 
-static Request claim_of(struct hte_relay *relay)
+static Request claim_request(struct hte_relay *relay)
 {
     Request claim = HARDTACK__HUB__REQUEST__INIT;
 
@@ -105,7 +105,7 @@ static Request claim_of(struct hte_relay *relay)
 static void forward_to_host(struct hte_relay *relay, ht_call call)
 {
     const struct hte_manager *manager = relay->shard->type->manager;
-    Request claim = claim_of(relay);
+    Request claim = claim_request(relay);
     struct hte_parcel parcel =
         hte_parcel_for_owner(relay->shard, HTE_REQUEST, &claim.base);
 
@@ -123,7 +123,7 @@ static void forward_to_host(struct hte_relay *relay, ht_call call)
 /* The relay may have ended before its claim has reached the entity's actor. */
 static void give_up(struct hte_relay *relay)
 {
-    Request claim = claim_of(relay);
+    Request claim = claim_request(relay);
 
     if (relay->shard->here) {
         hte_claim_give_up(relay->shard->type->manager, relay->name,
@@ -135,7 +135,7 @@ static void give_up(struct hte_relay *relay)
 
 /* Returns whether the manager has taken the relay, and will learn of its end.
  */
-static bool follow(struct hte_manager *manager, struct hte_relay *relay)
+static bool monitor_relay(struct hte_manager *manager, struct hte_relay *relay)
 {
     ht_monitor_id monitor;
 
@@ -188,7 +188,7 @@ void hte_relay_start(const struct hte_pending_call *pending, ht_bytes ticket)
         forward_to_host(relay, pending->caller.call);
     }
     (void)ht_send_as(sender);
-    if (!follow(manager, relay)) {
+    if (!monitor_relay(manager, relay)) {
         (void)ht_stop(manager->node, relay->actor, NULL);
         give_up(relay);
         free(relay);

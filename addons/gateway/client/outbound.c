@@ -113,7 +113,7 @@ reply_plain(struct gw_client *client, ht_call call, const struct gw_message *in)
     void *made = NULL;
 
     if (in->payload == GW_PAYLOAD_JSON) {
-        char *json = hti_json_print_parsed(in->json);
+        char *json = hti_json_dump_value(in->json);
 
         data = hti_bytes_of(json);
         made = json;
