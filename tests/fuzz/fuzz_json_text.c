@@ -4,8 +4,8 @@
  *
  * Input: a JSON text.  It is also written as the bytes of a string.
  */
-#include "tests/codec/compare_json.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/json/compare_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -5,8 +5,8 @@
  *
  * Under the address sanitizer, an arena gives each value an allocation of its
  * own (proto/arena.c), so an overflow is seen. */
-#ifndef TESTS_CODEC_COMPARE_JSON_H
-#define TESTS_CODEC_COMPARE_JSON_H
+#ifndef TESTS_JSON_COMPARE_JSON_H
+#define TESTS_JSON_COMPARE_JSON_H
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,4 +128,4 @@ static inline void compare_json_string(const char *bytes, size_t len)
     json_decref(string);
 }
 
-#endif /* TESTS_CODEC_COMPARE_JSON_H */
+#endif /* TESTS_JSON_COMPARE_JSON_H */

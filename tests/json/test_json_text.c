@@ -6,8 +6,8 @@
 #include <math.h>
 #include <pthread.h>
 
-#include "tests/codec/compare_json.h"
 #include "tests/codec/random.h"
+#include "tests/json/compare_json.h"
 #include "tests/lib/check.h"
 
 #define PICK(texts) ((texts)[random_below(sizeof(texts) / sizeof(*(texts)))])
