@@ -62,7 +62,7 @@ data:
     members = node@hardtack-0, node@hardtack-1, node@hardtack-2
     bytes = 256MiB
 
-    # Your code, so that its crash does not end the pod; see docs/bugs.md.  At
+    # Your code, so that its crash does not end the pod; see docs/subprocesses.md.  At
     # the container's limit, Kubernetes may kill all its processes.  So the limit
     # below holds twice this memory, for an upgrade.
     #[subprocess shop]

@@ -7,8 +7,8 @@
  *
  * A *subprocess* is a part of its node: its actors, names, groups and entities
  * are those of the node.  The node restarts it after a crash, and `hardtack
- * upgrade` replaces its code while it is being called.  docs/bugs.md describes
- * what is promised.
+ * upgrade` replaces its code while it is being called.  docs/subprocesses.md
+ * describes what is promised.
  *
  * A program needs no change to run as a subprocess.  Its first ht_node_start()
  * joins the parent, and ignores the name, the cookies, the listeners and the

@@ -428,7 +428,7 @@ PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subpro
 LIMITS = [
     Limit(Cells("restore_of_the_tables*|restore_of_both|restore_of_a_pair_that_fits", "store-*"), RESTORING,
           "If entities live in [PostgreSQL](postgres.md), it also keeps data in the *tables* of that database."),
-    Limit(Cells("release_that_crashes", "*-node"), "docs/bugs.md", "Without a subprocess, a crash [ends the node]"),
+    Limit(Cells("release_that_crashes", "*-node"), "docs/subprocesses.md", "Without a subprocess, a crash [ends the node]"),
     Limit(Cells("release_that_misreads", "*-node"), "docs/data.md", "A node that starts with refused code takes no shards of the type"),
 ]
 SLICES = {
