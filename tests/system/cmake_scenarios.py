@@ -74,12 +74,10 @@ def fetch_content(scene):
     project = Path(shutil.copytree(ROOT / "examples/calculator", scene.path("project")))
     lines = re.search(r"^include\(FetchContent\).*?(?=^```)", (ROOT / "docs/cpp.md").read_text(encoding="utf-8"),
                       re.MULTILINE | re.DOTALL)[0]
-    commit = re.search(r"GIT_TAG (\w+)", lines)[1]
-    contains((ROOT / "CHANGELOG.md").read_text(encoding="utf-8"), f", commit {commit})")
-    lines = lines.replace(commit, run(scene, "git", "rev-parse", "--short=8", "HEAD", cwd=scene.path("repository")).strip())
+    commit = run(scene, "git", "rev-parse", "--short=8", "HEAD", cwd=scene.path("repository")).strip()
     lists = (project / "CMakeLists.txt").read_text(encoding="utf-8")
     scene.write(project / "CMakeLists.txt", re.sub(r"find_package.*\n", lines, lists) + f'add_subdirectory("{SOURCES}/deep" deep)\n')
-    run(scene, "cmake", "-S", project, "-B", "build", "-DHARDTACK_URL=file://" + scene.path("repository"),
+    run(scene, "cmake", "-S", project, "-B", "build", "-DHARDTACK_URL=file://" + scene.path("repository"), "-DHARDTACK_COMMIT=" + commit,
         *(["-GNinja"] if shutil.which("ninja") else []))
     run(scene, "cmake", "--build", "build", "--target", "divide", "deep")
 
