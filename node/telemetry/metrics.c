@@ -114,10 +114,10 @@ static const ht_metric node_table[] = {
      HT_FLAG, AT(node_row, ready)},
     {"hardtack_strangers", "Connections of nodes that have proved nothing yet.",
      HT_GAUGE, AT(node_row, unauthenticated.waiting)},
-    {"hardtack_strangers_evicted_total", "Of these, closed to make room.",
+    {"hardtack_strangers_evicted_total", "Handshakes aborted for newer ones.",
      HT_COUNTER, AT(node_row, unauthenticated.evicted)},
     {"hardtack_strangers_suspect_total",
-     "Came from an address that had failed too often.", HT_COUNTER,
+     "Connections from an address that had failed too often.", HT_COUNTER,
      AT(node_row, unauthenticated.suspect)},
 };
 

@@ -68,7 +68,7 @@
     X(GW_ASKED, "client_calls_total", NULL,                                    \
       "Calls of actors that were sent to clients.")                            \
     X(GW_ASKED_FAILED, "client_calls_failed_total", NULL,                      \
-      "Of these, answered with an error, or given up for newer ones.")         \
+      "Calls to clients that failed, or were given up for newer ones.")        \
     X(GW_LOGINS, "logins_total", "result=\"ok\"", "Tokens shown by clients.")  \
     X(GW_LOGINS_FAILED, "logins_total", "result=\"failed\"",                   \
       "Tokens shown by clients.")                                              \

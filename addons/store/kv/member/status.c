@@ -83,7 +83,7 @@ void hts_kv_member_status(struct hts_kv_member *member)
 #define AT(field) offsetof(struct hts_kv_numbers, field), NULL
 
 static const ht_metric store_table[] = {
-    {"hardtack_store_revision", "Of the store: grows with each write.",
+    {"hardtack_store_revision", "The store's revision; each write raises it.",
      HT_GAUGE, AT(revision)},
     {"hardtack_store_keys", "Keys.", HT_GAUGE, AT(keys)},
     {"hardtack_store_bytes", "Memory that keys, values and leases hold.",
@@ -225,7 +225,7 @@ static const ht_metric raft_table[] = {
      AT(fsync_us)},
     {"hardtack_store_commit_seconds",
      "From a proposal to its answer, on average.", HT_SECONDS, AT(commit_us)},
-    {"hardtack_store_commit_p99_seconds", "The same for the slowest hundredth.",
+    {"hardtack_store_commit_p99_seconds", "99th percentile of commit times.",
      HT_SECONDS, AT(commit_p99_us)},
 };
 
@@ -295,7 +295,7 @@ static const ht_metric member_table[] = {
     {"hardtack_store_member_up", "Whether the leader hears from that member.",
      HT_FLAG, offsetof(struct member_row, up), NULL},
     {"hardtack_store_member_lag_entries",
-     "Entries behind the leader, as that says.", HT_GAUGE,
+     "Entries that the member lacks, according to the leader.", HT_GAUGE,
      offsetof(struct member_row, lag), NULL},
 };
 
