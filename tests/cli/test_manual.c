@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The manual pages and config/hardtack.conf list the settings, commands and
- * options as the tables have them.  With WRITE in the environment, as `make
- * docs` has it, they are written. */
+/* The man pages, docs/configuration.md, docs/commands.md and
+ * config/hardtack.conf list the settings, commands and options as the tables
+ * have them.  With WRITE in the environment, as `make docs` has it, they are
+ * written. */
 #include "tests/lib/check.h"
 
 #include <ctype.h>
@@ -22,7 +23,21 @@ static const ht_part *const parts[] = {
     &hti_node_part, &plugins_part,   &ht_subprocess_part, &ht_gateway_part,
     &ht_kv_part,    &ht_entity_part, &ht_postgres_part,   NULL};
 
-/* ---- what both say ------------------------------------------------------ */
+static char *read_all(const char *path)
+{
+    FILE *in = fopen(path, "re");
+    char *text = calloc(1, HTI_CONFIG_BYTES_MAX);
+
+    if (in == NULL) {
+        free(text);
+        return NULL; /* not run from the top of the tree */
+    }
+    CHECK(fread(text, 1, HTI_CONFIG_BYTES_MAX - 1, in) > 0);
+    (void)fclose(in);
+    return text;
+}
+
+/* ---- what all say ------------------------------------------------------- */
 
 /* "" if there is none. */
 static const char *standard(const ht_setting *s, char *buf, size_t len)
@@ -102,7 +117,7 @@ static void sample(FILE *out)
     }
 }
 
-/* ---- the manual --------------------------------------------------------- */
+/* ---- the man pages ------------------------------------------------------ */
 
 /* Paragraphs with an empty line between them, a sentence a line; what is
  * indented stays as it is. */
@@ -131,25 +146,31 @@ static void sentences(FILE *out, const char *text)
     }
 }
 
-static void manual_value(FILE *out, const ht_setting *s)
+/* Writes the default and the range, with `end` after each sentence. */
+static void default_and_range(FILE *out, const ht_setting *s, char end)
 {
     char buf[64], max[64];
     const char *text = standard(s, buf, sizeof(buf));
 
-    sentences(out, s->help);
     if (s->required) {
-        fputs("Required.\n", out);
+        fprintf(out, "Required.%c", end);
     } else if (text[0] != '\0') {
-        fprintf(out, "Default: %s.\n", text);
+        fprintf(out, "Default: %s.%c", text, end);
     }
     if (s->min != 0 && s->max != 0) {
-        fprintf(out, "From %s to %s.\n",
+        fprintf(out, "From %s to %s.%c",
                 hti_setting_print(s, s->min, buf, sizeof(buf)),
-                hti_setting_print(s, s->max, max, sizeof(max)));
+                hti_setting_print(s, s->max, max, sizeof(max)), end);
     } else if (s->min != 0 || s->max != 0) {
-        fprintf(out, "At %s %s.\n", s->min != 0 ? "least" : "most",
-                hti_setting_print(s, s->min + s->max, buf, sizeof(buf)));
+        fprintf(out, "At %s %s.%c", s->min != 0 ? "least" : "most",
+                hti_setting_print(s, s->min + s->max, buf, sizeof(buf)), end);
     }
+}
+
+static void manual_value(FILE *out, const ht_setting *s)
+{
+    sentences(out, s->help);
+    default_and_range(out, s, '\n');
 }
 
 static void manual_setting(FILE *out, const ht_setting *s)
@@ -292,21 +313,226 @@ static void commands(FILE *out)
     options(out, client_output_options, NULL, NULL);
 }
 
-/* ---- files -------------------------------------------------------------- */
+/* ---- from mdoc to Markdown ---------------------------------------------- */
 
-static char *read_all(const char *path)
+/* Writes the arguments of a macro as code, with the punctuation outside. */
+static void mdoc_code(FILE *out, const char *prefix, const char *text)
 {
-    FILE *in = fopen(path, "re");
-    char *text = calloc(1, HTI_CONFIG_BYTES_MAX);
-
-    if (in == NULL) {
-        free(text);
-        return NULL; /* not run from the top of the tree */
+    fprintf(out, "`%s", prefix);
+    for (; *text != '\0'; text++) {
+        if (strncmp(text, " , ", 3) == 0) {
+            fputs("`, `", out);
+            text += 2;
+        } else if (text[strspn(text, " ,.)")] == '\0') {
+            break;
+        } else if (*text == '\\') {
+            fputs(*++text == 'e' ? "\\" : "", out);
+        } else {
+            fputc(*text, out);
+        }
     }
-    CHECK(fread(text, 1, HTI_CONFIG_BYTES_MAX - 1, in) > 0);
-    (void)fclose(in);
-    return text;
+    fputs("`", out);
+    for (; *text != '\0'; text++) {
+        if (*text != ' ') {
+            fputc(*text, out);
+        }
+    }
 }
+
+static void mdoc_macro(FILE *out, const char *line)
+{
+    char macro[3] = "";
+    const char *rest = line + strnlen(line, strlen(".Xx "));
+
+    CHECK(sscanf(line, ".%2s", macro) == 1);
+    if (strcmp(macro, "Sh") == 0) {
+        fputs("\n## ", out);
+        for (const char *at = rest; *at != '\0'; at++) {
+            fputc(at == rest ? *at : tolower(*at), out);
+        }
+        fputs("\n", out);
+    } else if (strcmp(macro, "It") == 0) {
+        fputs("\n**", out);
+        mdoc_code(out, "", rest + strlen("Xx "));
+        fputs("**:", out);
+    } else if (strcmp(macro, "Fl") == 0) {
+        mdoc_code(out, "-", rest);
+    } else if (strstr("Cm Dq Dv Ev Ic In Li Pa", macro) != NULL) {
+        mdoc_code(out, "", rest);
+    } else if (strstr("Bd Ed", macro) != NULL) {
+        fputs("```", out);
+    } else if (strstr("Bl El Pp", macro) == NULL) {
+        fail_msg("mdoc_macro() cannot convert the line \"%s\"", line);
+    }
+    fputs("\n", out);
+}
+
+/* Converts the part of a man page between begin and end.  So the text that
+ * comes from no table is written only once, too. */
+static void
+mdoc_part(FILE *out, const char *path, const char *begin, const char *end)
+{
+    char *text = read_all(path), *from, *to;
+
+    CHECK(text != NULL);
+    from = strstr(text, begin);
+    to = strstr(text, end);
+    CHECK(from != NULL && to != NULL);
+    from += strlen(begin);
+    *to = '\0';
+    for (const char *line; (line = strsep(&from, "\n")) != NULL;) {
+        if (line[0] == '.') {
+            mdoc_macro(out, line);
+        } else {
+            fprintf(out, "%s\n", line);
+        }
+    }
+    free(text);
+}
+
+/* ---- the pages in Markdown ---------------------------------------------- */
+
+/* Writes plain text so that Markdown shows it as it is, also in a table.  What
+ * stands between backticks is code already. */
+static void page_text(FILE *out, const char *text, size_t len)
+{
+    bool in_code = false;
+
+    for (size_t i = 0; i < len; i++) {
+        in_code ^= text[i] == '`';
+        if (!in_code && text[i] == '<') {
+            fputs("&lt;", out);
+        } else if (!in_code && strchr("*|\\", text[i]) != NULL) {
+            fprintf(out, "\\%c", text[i]);
+        } else {
+            fputc(text[i], out);
+        }
+    }
+}
+
+/* Writes the paragraphs of a help text.  Indented lines become a code block. */
+static void page_paragraphs(FILE *out, const char *text)
+{
+    bool in_block = false;
+
+    while (text != NULL && *text != '\0') {
+        size_t len = strcspn(text, "\n\v");
+
+        if (text[0] == ' ') {
+            fprintf(out, "%s    %.*s\n", in_block ? "" : "\n", (int)len, text);
+        } else {
+            fputs("\n", out);
+            page_text(out, text, len);
+            fputs("\n", out);
+        }
+        in_block = text[0] == ' ';
+        text += len + strspn(text + len, "\n\v");
+    }
+}
+
+/* Writes the cells with the form of the value and with the help text, and
+ * leaves the second one open.  A flag is an option without a value. */
+static void page_cells(FILE *out, const ht_setting *s, bool is_flag)
+{
+    char buf[200];
+    const char *form = is_flag || s->type == HTI_SETTING_ALIAS
+                           ? ""
+                           : hti_setting_form(s, buf, sizeof(buf));
+
+    page_text(out, form, strlen(form));
+    fputs(" | ", out);
+    page_text(out, s->help, strlen(s->help));
+    fputs(" ", out);
+    if (!is_flag) {
+        default_and_range(out, s, ' ');
+    }
+}
+
+static void page_section(FILE *out, const ht_section *section)
+{
+    fprintf(out, "\n## `[%s%s]`\n", section->name,
+            section->size != 0 ? " NAME" : "");
+    page_paragraphs(out, section->help);
+    fputs("\n| setting | value | meaning |\n| --- | --- | --- |\n", out);
+    for (const ht_setting *s = section->settings; s->name != NULL; s++) {
+        fprintf(out, "| `%s` | ", s->name);
+        page_cells(out, s, false);
+        if (s->option != NULL) {
+            fprintf(out, "Option: `--%s`. ", s->option);
+        }
+        fputs(s->live ? "Takes effect at SIGHUP. |\n" : "|\n", out);
+    }
+}
+
+static void page_of_settings(FILE *out)
+{
+    const char *man = "docs/man/hardtack.conf.5";
+
+    mdoc_part(out, man, ".Sh DESCRIPTION", "\n.\\\" settings:");
+    for (const ht_part *const *part = parts; *part != NULL; part++) {
+        for (const ht_section *at = (*part)->sections; at->name != NULL; at++) {
+            if (hti_section_is_alias(at)) {
+                page_paragraphs(out, at->help);
+            } else {
+                page_section(out, at);
+            }
+        }
+    }
+    mdoc_part(out, man, "settings end\n", "\n.Sh SEE ALSO");
+}
+
+static void page_options(FILE *out, const ht_setting *s)
+{
+    if (s == NULL || s->name == NULL) {
+        return;
+    }
+    fputs("\n| option | value | meaning |\n| --- | --- | --- |\n", out);
+    for (; s->name != NULL; s++) {
+        fputs("| ", out);
+        if (s->option != NULL) {
+            fprintf(out, "`-%s`, ", s->option);
+        }
+        fprintf(out, "`--%s` | ", s->name);
+        page_cells(out, s, s->type == HT_SETTING_BOOL);
+        fputs("|\n", out);
+    }
+}
+
+/* `group` is "", or the name of the command above c with a space after it. */
+static void page_command(FILE *out, const char *group, const struct command *c)
+{
+    fprintf(out, "\n%s hardtack %s%s\n", group[0] != '\0' ? "###" : "##", group,
+            c->name);
+    if (c->arguments != NULL) {
+        fprintf(out, "\n`hardtack %s%s [OPTION...] %s`\n", group, c->name,
+                c->arguments);
+    }
+    page_paragraphs(out, c->help);
+    page_options(out, c->options);
+}
+
+static void page_of_commands(FILE *out)
+{
+    char group[32];
+
+    fputs("\n## The node to talk to\n", out);
+    page_options(out, client_node_options);
+    fputs("\n## Options for output\n", out);
+    page_options(out, client_output_options);
+    for (size_t i = 0; cli_commands[i] != NULL; i++) {
+        for (const struct command *c = cli_commands[i]; c->name != NULL; c++) {
+            page_command(out, "", c);
+            snprintf(group, sizeof(group), "%s ", c->name);
+            for (const struct command *sub = c->commands; sub && sub->name;
+                 sub++) {
+                page_command(out, group, sub);
+            }
+        }
+    }
+    mdoc_part(out, "docs/man/hardtack.1", "commands end\n", "\n.Sh SEE ALSO");
+}
+
+/* ---- files -------------------------------------------------------------- */
 
 /* What stands between begin and end (NULL: to the end) is what list writes. */
 static void check_file(const char *path,
@@ -350,6 +576,14 @@ TEST(test_manual)
     check_file("docs/man/hardtack.1",
                ".\\\" commands: written by `make docs`\n",
                ".\\\" commands end\n", commands);
+}
+
+TEST(test_pages)
+{
+    const char *begin = "<!-- What follows is written by `make docs`. -->\n";
+
+    check_file("docs/configuration.md", begin, NULL, page_of_settings);
+    check_file("docs/commands.md", begin, NULL, page_of_commands);
 }
 
 TEST(test_sample)
