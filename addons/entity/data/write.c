@@ -81,6 +81,7 @@ static void start_job(struct hte_batch *batch,
     }
     *job = (struct hte_job){.batch = batch,
                             .place = place,
+                            .began_ms = hte_now(batch->type->manager),
                             .what = request->what,
                             .replace = request->replace};
     batch->waiting++;

@@ -7,6 +7,11 @@
 #include "addons/entity/send/send.h"
 #include "addons/entity/work/job.h"
 
+/* Streams may delay a job for this long, so that those which pause between
+ * their changes stay open.  Calls wait meanwhile, so it is well below their
+ * timeout. */
+#define JOB_PATIENCE_MS 1000
+
 void hte_streams_set(struct hte_entity *e, uint64_t count)
 {
     count = hte_min(count, HTE_STREAMS_MAX);
@@ -58,6 +63,7 @@ void hte_streams_end_for_move(struct hte_entity *e)
 void hte_streams_end_for_job(struct hte_entity *e)
 {
     if (e->streams > 0 && e->job->version == 0 &&
+        hte_now(e->manager) >= e->job->began_ms + JOB_PATIENCE_MS &&
         hte_entity_is_between_calls(e)) {
         hte_entity_stop(e);
     }

@@ -13,6 +13,7 @@
 
 /* The import or the rewrite of one entity. */
 struct hte_job {
+    uint64_t began_ms;
     struct hte_batch *batch;
     size_t place; /* of its entry in the batch */
     Hardtack__Entity__WriteRequest__What what;
