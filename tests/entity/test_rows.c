@@ -460,6 +460,24 @@ TEST(test_a_full_storage_answers_reads_and_takes_deletions)
     assert_int_equal(stored_rows(), 5003);
 }
 
+static void put_many_large(ht_actor *self)
+{
+    CHECK_OK(fill(self, 1000, 600));
+}
+
+TEST(test_a_call_that_does_not_fit_beside_a_refused_backlog_resumes_it)
+{
+    start_scripts(&way_rows_storage);
+    CHECK_OK(run_script(put_many_large));
+    world.refuses_puts = true;
+    world_run(200);
+    world.refuses_puts = false;
+    CHECK_ERR(run_script(put_many_large), HT_EFAILED);
+    CHECK_OK(run_script(put_many_large));
+    world_run(1000);
+    assert_int_equal(stored_rows(), 2000);
+}
+
 /* ---- formats and storages ----------------------------------------------- */
 
 TEST(test_only_an_entity_with_rows_has_the_new_format)

@@ -203,6 +203,16 @@ def a_full_store_ends_an_import(scene):
     equal(summary(node, "a"), ("", 20, 200000))
 
 
+@scenario
+def an_entity_whose_backlog_has_filled_the_store_is_deleted(scene):
+    node = host(scene, store_section(scene) + "bytes = 1MiB\n")
+    fill(node, "a", 12000, size=1)
+    contains(node.run("entities", "rewrite", "diary", code=1).err, "full")  # This waits for the backlog.
+    equal(summary(node, "a"), ("", 12000, 12000))
+    node.run("entities", "delete", "diary/a")
+    equal((summary(node, "a"), rows_in_store(node)), (("", 0, 0), 0))
+
+
 def interrupted_import(node, text, meanwhile):
     """Calls a function when diary/long has a part of its rows.  Returns the import's status and its errors."""
     node.run("entities", "delete", "diary/long")
