@@ -798,11 +798,20 @@ TEST(test_seeds_with_a_restore)
     CHECK(total.undone > 0);
 }
 
-/* The second seed has a restore, and the third is calm. */
+static bool has_met_table_faults(void)
+{
+    return sim_table_totals.lost_replies > 0 && sim_table_totals.gone_back > 0;
+}
+
+/* The second seed has a restore, and the third is calm.  Any change of the
+ * traffic changes which faults a seed meets, so further seeds may follow. */
 TEST(test_seeds_on_a_table)
 {
     CHECK(run_seed(7, false) && run_seed(14, false) && run_seed(35, false));
-    CHECK(sim_table_totals.lost_replies > 0 && sim_table_totals.gone_back > 0);
+    for (uint64_t seed = 42; seed < 200 && !has_met_table_faults(); seed += 7) {
+        CHECK(run_seed(seed, false));
+    }
+    CHECK(has_met_table_faults());
 }
 
 static void sum_up(void)
