@@ -44,6 +44,14 @@ def rows_of_rooms(scene):
 
 
 @scenario
+def rows_of_an_entity(scene):
+    """The script fails if an export or a read lacks a row."""
+    done = run(sys.executable, "-B", ROOT / "bench/run-rows", "--only", "store", "--rows", "100", "--rounds", "1", "--build", scene.build, limit_s=600)
+    equal(done.code, 0, f"the status after\n{done.out}{done.err}")
+    equal(re.findall(r"^rows, store +(\w+)", done.out, re.MULTILINE), ["append", "read", "import", "export"], done.out)
+
+
+@scenario
 def a_lead_is_over_the_best_rival(_):
     """The rival is the one with the best median in its best setting.  Less is better for a time, and more for a rate."""
     code = """if True:
