@@ -2,11 +2,17 @@
 """The streams of entities work between the versions."""
 import json
 import signal
+from functools import partial
+from pathlib import Path
 
 from harness import until
 from nodes import Node, Plugin
 from releases import Tree
 from trial import Trial
+
+
+def _has_lines(log: Path, count: int) -> bool:
+    return log.read_text().count("\n") >= count
 
 
 def _check_pair(trial: Trial, who: str, host_tree: Tree, front_tree: Tree) -> None:
@@ -19,7 +25,7 @@ def _check_pair(trial: Trial, who: str, host_tree: Tree, front_tree: Tree) -> No
         front.must(*call, "Add", '{"n": 300}')
         reader = reader or trial.spawn([front_tree.program, *call, "Follow", "{}", "--stream"], log,
                                        {"HARDTACK_NODE": f"unix:{front.socket}"})
-        until(f"{who}: {count} items arrive", lambda count=count: log.read_text().count("\n") >= count)
+        until(f"{who}: {count} items arrive", partial(_has_lines, log, count))
     items = [json.loads(line)["n"] for line in log.read_text().splitlines()]
     trial.expect(items == list(range(1, 601)), f"{who}: a reader does not get each item once and in order")
 
