@@ -71,7 +71,7 @@ ROW(test_forgotten_entities,
 }
 
 ROW(test_forgotten_entities_with_rows,
-    .count = 500,
+    .count = 1000,
     .cluster = {.nodes = 1, .members = 1},
     .begin = host)
 {
