@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The shared text as `make document` starts it.
 "use strict";
+const assert = require("node:assert");
 const { execFileSync, spawn } = require("node:child_process");
 const path = require("node:path");
 const { fitsEveryScreen, repeat } = require("./layout.js");
@@ -56,13 +57,18 @@ async function typingThroughAKill(scene) {
     return Promise.all([ann.keyboard.type(words), bob.keyboard.type(words.toUpperCase())]);
   };
   const node = /lives on (\w+)@/.exec(await ann.textContent("#status"))[1];
+  const cat = await enter("cat");
+  await shows(ann, "#people", "cat");
   await bothType("before the kill, ");
-  process.kill(pidsOf(node)[0], "SIGKILL");
+  // This tab leaves when the document can no longer tell the others.
+  process.kill(pidsOf(node)[0], "SIGSTOP");
+  await cat.close().finally(() => process.kill(pidsOf(node)[0], "SIGKILL"));
   await bothType("while the node is dead, ");
   for (const page of [ann, bob]) await shows(page, "body:not(.away) #saved", /^Saved$/);
   await bothType("and afterwards. ");
   for (const page of [ann, bob]) await has(scene, page, typed.toUpperCase() + large + typed);
   await shows(ann, "#people", "bob");
+  assert.doesNotMatch(await ann.textContent("#people"), /cat/);
   await scene.until(`${node} is back`, () => pidsOf(node).length > 1, LIMIT_MS);
   await has(scene, await enter("cat"), typed.toUpperCase() + large + typed);
 }

@@ -73,10 +73,18 @@ export class Provider {
       if (news.gone) removeAwarenessStates(this.awareness, [news.gone], this);
       if (news.node) {
         this.node = news.node;
+        this.#forgetOthers();
         this.awareness.setLocalState(this.awareness.getLocalState()); // The entity does not store cursors.
         this.#onChange();
       }
     }
+  }
+
+  /** Some tabs may have left while this one was away.  The stream's next items have the cursors of those that are there. */
+  #forgetOthers() {
+    const others = [...this.awareness.meta.keys()].filter((tab) => tab !== this.#tab);
+    removeAwarenessStates(this.awareness, others, this);
+    for (const tab of others) this.awareness.meta.delete(tab); // Yjs would ignore a cursor that it has seen before.
   }
 
   /**
