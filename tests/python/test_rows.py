@@ -7,6 +7,7 @@ import itertools
 import random
 from collections.abc import AsyncIterator
 from decimal import Decimal
+from unittest import mock
 
 import hardtack
 from support import PATIENCE, Case, Pair, address, folder, settings, until
@@ -143,11 +144,32 @@ class Tables(Pair):
             self.assertEqual(await keys(limit=1100, reverse=True), expected[::-1][:1100])
             self.assertEqual([await keys(after=-5), await keys(after=0, before=6)], [expected[:100], [1, 4]])
             self.assertEqual([await keys(before=0), await keys(before=-1, reverse=True)], [[], []])
-            # The library refuses so many reads at a time.
-            self.assertEqual(await asyncio.gather(*map(entity.lines.get, expected)), [Line("")] * len(expected))
 
         await within(book := self.book(), fill)
         await within(book, read)
+
+    async def test_reads_beyond_256_wait_for_their_turn(self):
+        async def read(entity):
+            with mock.patch.object(hardtack._native, "read_rows") as held:
+                reads = asyncio.gather(*(entity.words.get("k") for _ in range(1100)))
+                await until(lambda: held.called)  # All reads begin in the same round of the loop.
+            for call in held.call_args_list:
+                hardtack._native.read_rows(*call.args)
+            return held.call_count, await reads
+
+        await (book := self.book()).put("k", "v")
+        self.assertEqual(await within(book, read), (256, ["v"] * 1100))
+
+    async def test_a_read_that_the_storage_refuses_says_why(self):
+        async def read(entity):
+            for error, text in (hardtack.Unsupported, "keeps no rows"), (hardtack.Failed, "needs the table hardtack_row"):
+                with mock.patch.object(hardtack._native, "read_rows"), self.assertRaisesRegex(error, text):
+                    task = asyncio.create_task(entity.words.get("k"))
+                    [answer] = await until(lambda: entity._runner()._reads)
+                    task.get_loop().call_soon(answer.deliver, (hardtack.errors.number(error), b""))
+                    await task
+
+        await within(self.book(), read)
 
     async def test_tables_are_apart_and_hold_copies(self):
         async def change(entity):
