@@ -145,7 +145,7 @@ static int describe(struct importing *im, const char *id)
     }
     im->batch->request.version = im->page->version;
     if (im->page->message_type[0] == '\0') {
-        return EXIT_OK; /* Its entities may still have rows. */
+        return EXIT_OK; /* A type without a state may still have rows. */
     }
     im->description = data_description(im->type, im->page);
     if (im->description == NULL) {

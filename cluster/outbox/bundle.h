@@ -33,7 +33,9 @@ struct hti_packer {
     /* These are valid only while frame is set. */
     uint32_t capacity; /* the greatest frame->len that has room */
     struct hti_bundles *bundles;
-    uint64_t callback; /* Its casts may pass other bundles; 0: none may. */
+    /* The casts of this callback may pass other bundles.  If it is 0, no cast
+     * may. */
+    uint64_t callback;
 };
 
 /* Says who makes the bundles of an outbox, and for which link. */

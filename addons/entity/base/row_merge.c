@@ -14,7 +14,7 @@ struct entry {
     /* For a clearing, this is the nearest earlier one that covers its prefix.
      */
     const struct entry *outer;
-    bool remains; /* It is a put that nothing replaces or removes. */
+    bool remains; /* No later change replaces or removes this put. */
 };
 
 static bool clears(const struct hte_row *row, const char *key)

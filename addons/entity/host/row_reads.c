@@ -10,7 +10,7 @@
 
 struct read {
     struct hte_queue_node link;
-    struct hte_entity *entity; /* It is NULL once the read is abandoned. */
+    struct hte_entity *entity; /* An abandoned read has no entity. */
     uint64_t number;
     struct hti_bytes asked; /* the range, and then the changes */
 };
