@@ -408,7 +408,7 @@ static int change(struct subprocesses *in,
     if (has_failed || result != NULL) {
         tell(in, node, has_failed ? "failed" : result, reply);
     }
-    /* After an upgrade, a rollback would have to return to the code before. */
+    /* After an upgrade, a rollback would return to the previous version. */
     (void)hti_utf8_copy(node->code, sizeof(node->code),
                         result != NULL ? reply->before : reply->code, SIZE_MAX);
     node->is_changed = !has_failed && result != NULL &&
@@ -586,8 +586,8 @@ const struct command subprocess_commands[] = {
      .least = 1,
      COMMON},
     {.name = "rollback",
-     .help = "Return a subprocess to the code before its last upgrade.  The "
-             "node has kept a copy of that code, and does not change the file.",
+     .help = "Return a subprocess to its previous version.  The node has "
+             "kept a copy of that version, and does not change the file.",
      .run = run_rollback,
      .options = options,
      .arguments = "NAME",

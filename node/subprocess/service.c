@@ -164,7 +164,7 @@ static void fill_subprocess(struct hti_arena *memory,
     out->upgrades = sub->counts.upgrades;
     out->rollbacks = sub->counts.rollbacks;
     out->draining = hti_subprocess_draining(sub);
-    /* The new code starts, is on probation, and the code before starts. */
+    /* The new version starts, is on probation, and the previous one starts. */
     out->change_ms = 2 * (uint64_t)sub->manager->server->settings->c.drain_ms +
                      (probation_ms != HT_INFINITE ? probation_ms : 0) +
                      HTI_READING_MS;
