@@ -131,6 +131,12 @@ export default {
     }
   },
 
+  async "table: the age of a repetition may have a fraction"(bench) {
+    const ht = bench.client(await bench.gateway());
+    assert.equal((await ht.call("device/lamp", "Desire", {}, { key: "own", age: 250.5 })).change_count, "1");
+    assert.ok(ht.tries("Desire")[0].age_ms >= 251);
+  },
+
   async "table: a gateway that does not know ages gets none"(bench) {
     const codes = ["HT_ENODEDOWN"];
     const rewrite = (message) => message.type === "reply" && codes.length > 0 ? { type: "error", msg_id: message.msg_id, code: codes.shift() } : { ...message, takes_age: undefined };
