@@ -6,7 +6,7 @@
  *
  * Reads and each kind of write have separate batchers, so a read does not wait
  * for a commit.  The requests that arrive while a statement runs form the
- * batcher's next batch.
+ * batcher's next batch, or one batch for each statement that shares it.
  *
  * A single row can make the server roll back a whole batch, if the row is
  * locked or a constraint refuses it.  The batch's requests then move to the

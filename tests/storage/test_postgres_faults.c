@@ -321,6 +321,38 @@ TEST(test_a_refused_row_fails_only_itself)
           alone + MANY / 4);
 }
 
+/* Each statement is slow, so all other requests arrive during the first. */
+TEST(test_writes_with_and_without_rows_that_alternate_are_batched)
+{
+    static struct request pieces[MANY];
+    static char ids[MANY][16];
+    ht_entity_shard shard = begin("");
+    double before;
+
+    for (int i = 0; i < MANY; i++) {
+        snprintf(ids[i], sizeof(ids[i]), "mixed%d", i);
+        check_write(piece_of(shard, ids[i], 1, 0, "a"), HT_OK);
+    }
+    sql(admin, "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql"
+               "  AS $$ BEGIN PERFORM pg_sleep(0.2); RETURN NULL; END $$;"
+               "CREATE TRIGGER slow BEFORE INSERT ON hardtack_piece"
+               "  EXECUTE FUNCTION slow()");
+    before = node_metric(subject.node, "hardtack_postgres_statements_total");
+    for (int i = 0; i < MANY; i++) {
+        pieces[i] = piece_of(shard, ids[i], 1, 1, "b");
+        pieces[i].changes = (ht_bytes){"\1k\0\1\0\0\0v", i % 2 ? 8 : 0};
+        request_begin(&pieces[i]);
+    }
+    for (int i = 0; i < MANY; i++) {
+        check_written(&pieces[i], HT_OK);
+    }
+    CHECK(node_metric(subject.node, "hardtack_postgres_statements_total") <
+          before + MANY / 2);
+    for (int i = 0; i < MANY; i++) {
+        check_rows(shard, ids[i], ALL_ROWS, i % 2 ? "k=v " : "");
+    }
+}
+
 TEST(test_what_a_trigger_says)
 {
     struct request write = write_of(begin(""), "x", 1, "one");
