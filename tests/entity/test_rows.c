@@ -405,6 +405,79 @@ TEST(test_the_steps_of_one_call_wait_for_the_queue)
     assert_int_equal(stored_rows(), 8000);
 }
 
+/* ---- a crowd of readers -------------------------------------------------- */
+
+#define CROWD 200
+static struct {
+    size_t ended, timed_out;
+    size_t before_other; /* pages that had come when the other entity's came */
+} pages;
+
+static void
+on_one_of_many(ht_actor *self, const ht_entity_page *page, void *arg)
+{
+    (void)self, (void)arg;
+    pages.ended++;
+    pages.timed_out += page->err == HT_ETIMEDOUT;
+    CHECK(page->err == HT_ETIMEDOUT ||
+          (page->err == HT_OK && page->count == 4));
+}
+
+static void read_whole_pages(ht_actor *self)
+{
+    for (int i = 0; i < CROWD; i++) {
+        CHECK_OK(ht_entity_list_rows(
+            self, &(ht_entity_range){.limit = HT_ENTITY_PAGE_MAX},
+            on_one_of_many, NULL));
+    }
+}
+
+static void on_other(ht_actor *self, const ht_entity_page *page, void *call)
+{
+    pages.before_other = pages.ended;
+    on_page(self, page, call);
+}
+
+static void get_beside_the_crowd(ht_actor *self)
+{
+    CHECK_OK(ht_entity_get_row(self, "a", on_other, take_call()));
+}
+
+/* Both A and B have four rows, and A asks for many pages at once. */
+static void begin_crowd(bool storage_hangs)
+{
+    memset(&pages, 0, sizeof(pages));
+    start_scripts(&way_rows_storage);
+    CHECK_OK(run_script(put_four));
+    CHECK_OK(CALL(0, READ, B, .method = "Run"));
+    world_run(100);
+    world.delay_ms = 20;
+    world.nodes[0].storage_hangs = storage_hangs;
+    world.nodes[0].no_storage_ms = storage_hangs ? UINT64_MAX : 0;
+    CHECK_OK(run_script(read_whole_pages));
+}
+
+TEST(test_a_crowd_of_readers_takes_turns_with_other_entities)
+{
+    begin_crowd(false);
+    CHECK(world.nodes[0].manager->storage_requests.count < 16);
+    script = get_beside_the_crowd;
+    CHECK_OK(CALL(0, READ, B, .method = "Run"));
+    CHECK_OK(found.err);
+    assert_int_equal(found.count, 1);
+    CHECK(pages.before_other < CROWD / 2);
+    world_run(5000);
+    assert_int_equal(pages.ended, CROWD);
+    assert_int_equal(pages.timed_out, 0);
+}
+
+TEST(test_the_reads_behind_a_storage_that_hangs_time_out_together)
+{
+    begin_crowd(true);
+    world_run(HTE_STORAGE_MS + 2000);
+    assert_int_equal(pages.timed_out, CROWD);
+}
+
 /* ---- the backlog -------------------------------------------------------- */
 
 TEST(test_the_next_owner_ends_a_backlog_without_a_call)

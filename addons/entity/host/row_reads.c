@@ -2,20 +2,42 @@
 /* row_reads.c - answers the reads of rows that an entity's actor asks for.  A
  * read takes one page from the storage, and lays the waiting changes over it.
  * It copies those changes when it begins, because a write may drop them from
- * the queue after the storage has read the page. */
+ * the queue after the storage has read the page.
+ *
+ * Only a few pages are on their way at a time, and the entities take turns.  A
+ * crowd of readers would otherwise delay the store's heartbeats and leases, and
+ * so end the streams and calls of all other entities. */
 #include "addons/entity/base/row_merge.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/host/rows.h"
 #include "addons/entity/send/send.h"
 
+/* A storage is asked for about this many rows at a time, which are eight whole
+ * pages.  A smaller read counts as ROWS_MIN, so at most 512 are on their way.
+ */
+#define ROWS_MAX 8192
+#define ROWS_MIN 16
+
 struct read {
     struct hte_queue_node link;
     struct hte_entity *entity; /* An abandoned read has no entity. */
+    struct hte_manager *manager;
+    struct hte_io *io;
     uint64_t number;
-    struct hti_bytes asked; /* the range, and then the changes */
+    uint64_t until_ms; /* The read fails if its turn comes later. */
+    uint32_t needed;   /* The storage is asked for this many rows. */
+    struct hti_bytes asked;
+    /* These two point into `asked`. */
+    struct hte_range range;
+    ht_bytes changes;
 };
 
 #define READ(at) HTI_CONTAINER(at, struct read, link)
+
+static size_t rows_of(const struct read *read)
+{
+    return read->needed > ROWS_MIN ? read->needed : ROWS_MIN;
+}
 
 static void read_free(struct read *read)
 {
@@ -38,17 +60,16 @@ answer(struct hte_entity *e, uint64_t number, ht_err err, ht_bytes page)
     hte_entity_send(e, letter);
 }
 
-static void
-on_page(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+static void finish(struct read *read,
+                   ht_err err,
+                   const ht_entity_record *rows,
+                   size_t count)
 {
-    struct read *read = arg;
-    ht_bytes changes = {read->asked.data, read->asked.len};
     struct hti_bytes page = {0};
-    struct hte_range range;
 
     if (read->entity != NULL && read->entity->shard != NULL) {
-        if (err == HT_OK && hte_range_next(&changes, &range)) {
-            hte_rows_merge(&page, &range, records, count, changes);
+        if (err == HT_OK) {
+            hte_rows_merge(&page, &read->range, rows, count, read->changes);
         }
         answer(read->entity, read->number, page.failed ? HT_ENOMEM : err,
                (ht_bytes){page.data, page.failed ? 0 : page.len});
@@ -57,25 +78,63 @@ on_page(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     read_free(read);
 }
 
+static void
+on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
+{
+    struct read *read = arg;
+
+    read->io->rows -= rows_of(read);
+    hte_queue_move(&read->io->marked, &read->manager->marked_ios);
+    finish(read, err, rows, count);
+}
+
+bool hte_row_reads_next(struct hte_io *io)
+{
+    struct hte_rows *rows;
+    struct read *read;
+    struct hte_range range;
+
+    if (io->rows >= ROWS_MAX) {
+        return false;
+    }
+    rows = HTI_CONTAINER(hte_queue_pop(&io->readers), struct hte_rows, reader);
+    read = READ(rows->waiting_reads.first);
+    hte_queue_move(&read->link, &rows->reads);
+    hte_queue_move(&rows->reader,
+                   rows->waiting_reads.count > 0 ? &io->readers : NULL);
+    if (hte_now(read->manager) >= read->until_ms) {
+        finish(read, HT_ETIMEDOUT, NULL, 0);
+        return true;
+    }
+    range = read->range;
+    range.limit = read->needed;
+    io->rows += rows_of(read);
+    hte_storage_read_rows(read->entity->type, read->entity->id, &range, on_page,
+                          read);
+    return true;
+}
+
 static void ask_storage(struct read *read)
 {
     const struct hte_entity *e = read->entity;
-    ht_bytes changes = {read->asked.data, read->asked.len};
-    struct hte_range range;
 
-    if (read->asked.failed || !hte_range_next(&changes, &range)) {
-        on_page(read, HT_ENOMEM, NULL, 0);
+    read->changes = (ht_bytes){read->asked.data, read->asked.len};
+    if (read->asked.failed || !hte_range_next(&read->changes, &read->range)) {
+        finish(read, HT_ENOMEM, NULL, 0);
         return;
     }
-    range.limit = e->rows->exist ? hte_rows_needed(&range, changes) : 0;
+    read->needed =
+        e->rows->exist ? hte_rows_needed(&read->range, read->changes) : 0;
     if (e->type->abilities.rows == NULL) {
-        on_page(read, HT_EUNSUPPORTED, NULL, 0);
+        finish(read, HT_EUNSUPPORTED, NULL, 0);
     } else if (e->rows->has_overflowed) {
-        on_page(read, HT_ETOOBIG, NULL, 0);
-    } else if (range.limit == 0) {
-        on_page(read, HT_OK, NULL, 0);
+        finish(read, HT_ETOOBIG, NULL, 0);
+    } else if (read->needed == 0) {
+        finish(read, HT_OK, NULL, 0);
     } else {
-        hte_storage_read_rows(e->type, e->id, &range, on_page, read);
+        hte_queue_move(&read->link, &e->rows->waiting_reads);
+        hte_queue_move(&e->rows->reader, &read->io->readers);
+        (void)hte_row_reads_next(read->io);
     }
 }
 
@@ -91,8 +150,11 @@ void hte_row_reads_begin(struct hte_entity *e, const struct hte_letter *letter)
         answer(e, letter->number, HT_ENOMEM, (ht_bytes){0});
         return;
     }
-    *read = (struct read){.entity = e, .number = letter->number};
-    hte_queue_move(&read->link, &e->rows->reads);
+    *read = (struct read){.entity = e,
+                          .manager = e->manager,
+                          .io = e->type->io,
+                          .number = letter->number,
+                          .until_ms = hte_now(e->manager) + HTE_STORAGE_MS};
     hte_range_add(&read->asked, &range);
     hte_rows_select(&read->asked, &range,
                     (ht_bytes){e->rows->queue.data, e->rows->queue.len});
@@ -102,7 +164,14 @@ void hte_row_reads_begin(struct hte_entity *e, const struct hte_letter *letter)
 
 void hte_row_reads_abandon(struct hte_entity *e)
 {
-    while (e->rows != NULL && e->rows->reads.count > 0) {
+    if (e->rows == NULL) {
+        return;
+    }
+    hte_queue_move(&e->rows->reader, NULL);
+    while (e->rows->waiting_reads.count > 0) {
+        read_free(READ(hte_queue_pop(&e->rows->waiting_reads)));
+    }
+    while (e->rows->reads.count > 0) {
         struct read *read = READ(e->rows->reads.first);
 
         read->entity = NULL;
