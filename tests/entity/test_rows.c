@@ -407,7 +407,7 @@ TEST(test_the_steps_of_one_call_wait_for_the_queue)
 
 /* ---- a crowd of readers -------------------------------------------------- */
 
-#define CROWD 200
+#define CROWD 1000
 static struct {
     size_t ended, timed_out;
     size_t before_other; /* pages that had come when the other entity's came */
@@ -423,12 +423,10 @@ on_one_of_many(ht_actor *self, const ht_entity_page *page, void *arg)
           (page->err == HT_OK && page->count == 4));
 }
 
-static void read_whole_pages(ht_actor *self)
+static void read_many_pages(ht_actor *self)
 {
     for (int i = 0; i < CROWD; i++) {
-        CHECK_OK(ht_entity_list_rows(
-            self, &(ht_entity_range){.limit = HT_ENTITY_PAGE_MAX},
-            on_one_of_many, NULL));
+        CHECK_OK(ht_entity_list_rows(self, NULL, on_one_of_many, NULL));
     }
 }
 
@@ -454,13 +452,13 @@ static void begin_crowd(bool storage_hangs)
     world.delay_ms = 20;
     world.nodes[0].storage_hangs = storage_hangs;
     world.nodes[0].no_storage_ms = storage_hangs ? UINT64_MAX : 0;
-    CHECK_OK(run_script(read_whole_pages));
+    CHECK_OK(run_script(read_many_pages));
 }
 
 TEST(test_a_crowd_of_readers_takes_turns_with_other_entities)
 {
     begin_crowd(false);
-    CHECK(world.nodes[0].manager->storage_requests.count < 16);
+    CHECK(world.nodes[0].manager->storage_requests.count < CROWD / 4);
     script = get_beside_the_crowd;
     CHECK_OK(CALL(0, READ, B, .method = "Run"));
     CHECK_OK(found.err);

@@ -4,19 +4,19 @@
  * It copies those changes when it begins, because a write may drop them from
  * the queue after the storage has read the page.
  *
- * Only a few pages are on their way at a time, and the entities take turns.  A
- * crowd of readers would otherwise delay the store's heartbeats and leases, and
- * so end the streams and calls of all other entities. */
+ * The reads at a storage are limited, and the entities take turns.  A crowd of
+ * readers would otherwise delay the store's heartbeats and leases, and so end
+ * the streams and calls of all other entities. */
 #include "addons/entity/base/row_merge.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/host/rows.h"
 #include "addons/entity/send/send.h"
 
-/* A storage is asked for about this many rows at a time, which are eight whole
- * pages.  A smaller read counts as ROWS_MIN, so at most 512 are on their way.
- */
-#define ROWS_MAX 8192
-#define ROWS_MIN 16
+/* A storage gets this many reads at a time.  Each may return about 1 MiB,
+ * whatever its limit of rows is.  The store gets fewer, because the requests
+ * for the leases wait behind those pages. */
+#define READS_MAX       128
+#define STORE_READS_MAX 16
 
 struct read {
     struct hte_queue_node link;
@@ -33,11 +33,6 @@ struct read {
 };
 
 #define READ(at) HTI_CONTAINER(at, struct read, link)
-
-static size_t rows_of(const struct read *read)
-{
-    return read->needed > ROWS_MIN ? read->needed : ROWS_MIN;
-}
 
 static void read_free(struct read *read)
 {
@@ -83,18 +78,18 @@ on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
 {
     struct read *read = arg;
 
-    read->io->rows -= rows_of(read);
+    read->io->row_reads--;
     hte_queue_move(&read->io->marked, &read->manager->marked_ios);
     finish(read, err, rows, count);
 }
 
-bool hte_row_reads_next(struct hte_io *io)
+bool hte_row_reads_next(const struct hte_manager *manager, struct hte_io *io)
 {
     struct hte_rows *rows;
     struct read *read;
     struct hte_range range;
 
-    if (io->rows >= ROWS_MAX) {
+    if (io->row_reads == (io == &manager->io ? STORE_READS_MAX : READS_MAX)) {
         return false;
     }
     rows = HTI_CONTAINER(hte_queue_pop(&io->readers), struct hte_rows, reader);
@@ -102,13 +97,13 @@ bool hte_row_reads_next(struct hte_io *io)
     hte_queue_move(&read->link, &rows->reads);
     hte_queue_move(&rows->reader,
                    rows->waiting_reads.count > 0 ? &io->readers : NULL);
-    if (hte_now(read->manager) >= read->until_ms) {
+    if (hte_now(manager) >= read->until_ms) {
         finish(read, HT_ETIMEDOUT, NULL, 0);
         return true;
     }
     range = read->range;
     range.limit = read->needed;
-    io->rows += rows_of(read);
+    io->row_reads++;
     hte_storage_read_rows(read->entity->type, read->entity->id, &range, on_page,
                           read);
     return true;
@@ -134,7 +129,7 @@ static void ask_storage(struct read *read)
     } else {
         hte_queue_move(&read->link, &e->rows->waiting_reads);
         hte_queue_move(&e->rows->reader, &read->io->readers);
-        (void)hte_row_reads_next(read->io);
+        (void)hte_row_reads_next(e->manager, read->io);
     }
 }
 
