@@ -2,6 +2,7 @@
 /* test_rows.c - the rules and limits of rows, one at a time.  The entity's
  * handler runs the function that the test has chosen. */
 #include "addons/entity/host/rows.h"
+#include "addons/entity/subprocess/agent/wire.h"
 #include "tests/entity/fixture.h"
 
 #define KIB ((size_t)1024)
@@ -302,8 +303,8 @@ static void read_too_often(ht_actor *self)
     CHECK_ERR(ht_entity_get_row(self, "a", on_page, NULL), HT_EBUSY);
 }
 
-/* The test ends while the storage still has the reads. */
-TEST(test_reads_have_a_limit_and_may_outlive_their_actor)
+/* A is in a subprocess, and has as many unanswered reads as it may have. */
+static void begin_most_reads(void)
 {
     prepare_scripts(1, NULL);
     world.isolated = true;
@@ -313,9 +314,36 @@ TEST(test_reads_have_a_limit_and_may_outlive_their_actor)
     world.nodes[0].cannot_list = true;
     CHECK_OK(run_script(read_too_often));
     assert_string_equal(world.failure, "");
+}
+
+/* The test ends while the storage still has the reads. */
+TEST(test_reads_have_a_limit_and_may_outlive_their_actor)
+{
+    begin_most_reads();
     processes_kill(0, 100);
     world_run(200);
     CHECK(world.nodes[0].manager->abandoned_reads.count > 0);
+}
+
+/* Most of the earlier reads still wait for their turn, and they count too. */
+TEST(test_a_process_that_asks_for_one_read_too_many_is_ended)
+{
+    struct hti_bytes record = hte_wire_begin(HTE_WIRE_LETTERS), asked = {0};
+    struct hte_letter *read;
+
+    begin_most_reads();
+    hte_range_add(&asked,
+                  &(struct hte_range){.prefix = "", .start = "", .limit = 1});
+    read = hte_letter_new(HTE_READ_ROWS, HTE_READS_MAX + 1, "",
+                          (ht_bytes){asked.data, asked.len});
+    hti_put_u64(&record, world.nodes[0].manager->last_ticket);
+    hte_put_letter(&record, read);
+    processes_send(0, (ht_bytes){record.data, record.len});
+    world_run(100);
+    CHECK(strstr(world.failure, "invalid record") != NULL);
+    hti_bytes_fini(&record);
+    hti_bytes_fini(&asked);
+    ht_letter_free(read);
 }
 
 static void put_large(ht_actor *self)
@@ -441,23 +469,21 @@ static void get_beside_the_crowd(ht_actor *self)
     CHECK_OK(ht_entity_get_row(self, "a", on_other, take_call()));
 }
 
-/* Both A and B have four rows, and A asks for many pages at once. */
-static void begin_crowd(bool storage_hangs)
+/* Both A and B get four rows. */
+static void prepare_crowd(const ht_entity_storage *storage)
 {
     memset(&pages, 0, sizeof(pages));
-    start_scripts(&way_rows_storage);
+    start_scripts(storage);
     CHECK_OK(run_script(put_four));
     CHECK_OK(CALL(0, READ, B, .method = "Run"));
     world_run(100);
     world.delay_ms = 20;
-    world.nodes[0].storage_hangs = storage_hangs;
-    world.nodes[0].no_storage_ms = storage_hangs ? UINT64_MAX : 0;
-    CHECK_OK(run_script(read_many_pages));
 }
 
 TEST(test_a_crowd_of_readers_takes_turns_with_other_entities)
 {
-    begin_crowd(false);
+    prepare_crowd(&way_rows_storage);
+    CHECK_OK(run_script(read_many_pages));
     CHECK(world.nodes[0].manager->storage_requests.count < CROWD / 4);
     script = get_beside_the_crowd;
     CHECK_OK(CALL(0, READ, B, .method = "Run"));
@@ -471,9 +497,26 @@ TEST(test_a_crowd_of_readers_takes_turns_with_other_entities)
 
 TEST(test_the_reads_behind_a_storage_that_hangs_time_out_together)
 {
-    begin_crowd(true);
+    prepare_crowd(&way_rows_storage);
+    world.nodes[0].storage_hangs = true;
+    world.nodes[0].no_storage_ms = UINT64_MAX;
+    CHECK_OK(run_script(read_many_pages));
     world_run(HTE_STORAGE_MS + 2000);
     assert_int_equal(pages.timed_out, CROWD);
+}
+
+TEST(test_the_store_gets_16_reads_at_a_time_and_writes_pass_them)
+{
+    prepare_crowd(NULL);
+    world.nodes[0].cannot_list = true;
+    CHECK_OK(run_script(read_many_pages));
+    CHECK_OK(run_script(change_state));
+    assert_int_equal(way_listings(), 16);
+    assert_int_equal(pages.ended, 0);
+    world.nodes[0].cannot_list = false;
+    world_run(5000);
+    assert_int_equal(pages.ended, CROWD);
+    assert_int_equal(pages.timed_out, 0);
 }
 
 /* ---- the backlog -------------------------------------------------------- */

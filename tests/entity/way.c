@@ -493,6 +493,22 @@ void way_free(void)
     storage_free();
 }
 
+static bool is_listing(const struct trip *trip)
+{
+    return trip->method != NULL && trip->arrive != NULL &&
+           trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_RANGE;
+}
+
+size_t way_listings(void)
+{
+    size_t count = 0;
+
+    for (struct hte_queue_node *s = trips.first; s != NULL; s = s->next) {
+        count += is_listing((struct trip *)s);
+    }
+    return count;
+}
+
 static bool is_due(const struct trip *trip)
 {
     uint64_t now_ms = sim_now(world.sim);
@@ -500,13 +516,11 @@ static bool is_due(const struct trip *trip)
         trip->method != NULL &&
         (trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES ||
          trip->method->command == HARDTACK__KVLOG__COMMAND__OP_KEEP_ALIVE);
-    bool is_listing = trip->method != NULL && trip->arrive != NULL &&
-                      trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_RANGE;
     bool is_renewal = is_news && trip->method->command != 0;
 
     return trip->at_ms <= now_ms &&
            (!is_renewal || !world.nodes[trip->from->index].cannot_renew) &&
-           (!is_listing || !world.nodes[trip->from->index].cannot_list) &&
+           (!is_listing(trip) || !world.nodes[trip->from->index].cannot_list) &&
            world.nodes[trip->from->index].stalled_ms <= now_ms &&
            (!is_news || world.nodes[trip->from->index].blind_ms <= now_ms);
 }
