@@ -439,6 +439,7 @@ TEST(test_the_steps_of_one_call_wait_for_the_queue)
 static struct {
     size_t ended, timed_out;
     size_t before_other; /* pages that had come when the other entity's came */
+    size_t of_busy;      /* pages of the entities that read without a pause */
 } pages;
 
 static void
@@ -482,9 +483,8 @@ static void prepare_crowd(const ht_entity_storage *storage)
 
 TEST(test_a_crowd_of_readers_takes_turns_with_other_entities)
 {
-    prepare_crowd(&way_rows_storage);
+    prepare_crowd(NULL);
     CHECK_OK(run_script(read_many_pages));
-    CHECK(world.nodes[0].manager->storage_requests.count < CROWD / 4);
     script = get_beside_the_crowd;
     CHECK_OK(CALL(0, READ, B, .method = "Run"));
     CHECK_OK(found.err);
@@ -501,22 +501,86 @@ TEST(test_the_reads_behind_a_storage_that_hangs_time_out_together)
     world.nodes[0].storage_hangs = true;
     world.nodes[0].no_storage_ms = UINT64_MAX;
     CHECK_OK(run_script(read_many_pages));
+    assert_int_equal(world.nodes[0].manager->storage_requests.count, 256);
     world_run(HTE_STORAGE_MS + 2000);
     assert_int_equal(pages.timed_out, CROWD);
 }
 
-TEST(test_the_store_gets_16_reads_at_a_time_and_writes_pass_them)
+static void on_busy(ht_actor *self, const ht_entity_page *page, void *arg)
 {
+    CHECK_OK(page->err);
+    pages.of_busy++;
+    if (pages.ended < CROWD) {
+        CHECK_OK(ht_entity_get_row(self, "a", on_busy, arg));
+    }
+}
+
+static void read_without_a_pause(ht_actor *self)
+{
+    CHECK_OK(ht_entity_get_row(self, "a", on_busy, NULL));
+}
+
+/* These entities alone ask for more than the store gets at a time. */
+TEST(test_busy_entities_do_not_starve_a_crowd_of_readers)
+{
+    static char names[400][16];
+
     prepare_crowd(NULL);
+    for (unsigned i = 0; i < 400; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%u", i);
+        BEGIN(0, READ, names[i], .method = "Run");
+    }
+    world_run(2000);
+    script = read_without_a_pause;
+    for (unsigned i = 0; i < 400; i++) {
+        BEGIN(0, READ, names[i], .method = "Run");
+    }
+    CHECK_OK(end_of(last));
+    world_run(500);
+    CHECK_OK(run_script(read_many_pages));
+    pages.of_busy = 0;
+    while (pages.ended < CROWD && pages.of_busy < 2 * (size_t)CROWD) {
+        world_run(10);
+    }
+    CHECK(pages.ended == CROWD && pages.timed_out == 0);
+    CHECK(pages.of_busy > CROWD / 2);
+    world_run(1000);
+}
+
+/* Returns how many of a crowd's reads the store gets at a time.  A write must
+ * pass those that wait. */
+static size_t reads_at_a_time(void)
+{
+    size_t count;
+
+    memset(&pages, 0, sizeof(pages));
     world.nodes[0].cannot_list = true;
     CHECK_OK(run_script(read_many_pages));
     CHECK_OK(run_script(change_state));
-    assert_int_equal(way_listings(), 16);
-    assert_int_equal(pages.ended, 0);
+    count = way_listings();
     world.nodes[0].cannot_list = false;
     world_run(5000);
-    assert_int_equal(pages.ended, CROWD);
-    assert_int_equal(pages.timed_out, 0);
+    CHECK(pages.ended == CROWD && pages.timed_out == 0);
+    return count;
+}
+
+static void delete_large(ht_actor *self)
+{
+    CHECK_OK(ht_entity_delete_row(self, "n00000"));
+}
+
+TEST(test_the_store_gets_many_small_reads_at_a_time_and_few_large_ones)
+{
+    prepare_crowd(NULL);
+    assert_int_equal(reads_at_a_time(), 16);
+    assert_int_equal(reads_at_a_time(), 256);
+    filled = 0;
+    CHECK_OK(run_script(put_large));
+    CHECK_LIST("n00000= end", .prefix = "n");
+    CHECK_OK(run_script(delete_large));
+    CHECK_LIST("a=1 a", .limit = 1);
+    assert_in_range(reads_at_a_time(), 27, 30);
+    assert_int_equal(reads_at_a_time(), 256);
 }
 
 /* ---- the backlog -------------------------------------------------------- */

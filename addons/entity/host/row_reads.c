@@ -4,27 +4,32 @@
  * It copies those changes when it begins, because a write may drop them from
  * the queue after the storage has read the page.
  *
- * The reads at a storage are limited, and the entities take turns.  A crowd of
- * readers would otherwise delay the store's heartbeats and leases, and so end
- * the streams and calls of all other entities. */
+ * The bytes that a storage reads at a time are limited.  A crowd of readers
+ * would otherwise delay the store's heartbeats and leases, and so end the
+ * streams and calls of all other entities. */
 #include "addons/entity/base/row_merge.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/host/rows.h"
 #include "addons/entity/send/send.h"
 
-/* A storage gets this many reads at a time.  Each may return about 1 MiB,
- * whatever its limit of rows is.  The store gets fewer, because the requests
- * for the leases wait behind those pages. */
-#define READS_MAX       128
-#define STORE_READS_MAX 16
+/* A read counts with the size of its entity's recent pages, because its limit
+ * of rows says little about its size.  It counts as a full page if the entity
+ * has had none yet. */
+#define PAGE_BYTES_MIN ((size_t)64 << 10)
+#define PAGE_BYTES_MAX ((size_t)1 << 20)
+/* The store gets less than another storage, because the requests for the leases
+ * wait behind those pages. */
+#define READ_BYTES_MAX       (256 * PAGE_BYTES_MAX)
+#define STORE_READ_BYTES_MAX (16 * PAGE_BYTES_MAX)
 
 struct read {
-    struct hte_queue_node link;
+    struct hte_queue_node link, turn;
     struct hte_entity *entity; /* An abandoned read has no entity. */
     struct hte_manager *manager;
     struct hte_io *io;
     uint64_t number;
     uint64_t until_ms; /* The read fails if its turn comes later. */
+    size_t bytes;      /* This is 0 until the storage gets the read. */
     uint32_t needed;   /* The storage is asked for this many rows. */
     struct hti_bytes asked;
     /* These two point into `asked`. */
@@ -37,6 +42,7 @@ struct read {
 static void read_free(struct read *read)
 {
     hte_queue_move(&read->link, NULL);
+    hte_queue_move(&read->turn, NULL);
     hti_bytes_fini(&read->asked);
     free(read);
 }
@@ -55,6 +61,16 @@ answer(struct hte_entity *e, uint64_t number, ht_err err, ht_bytes page)
     hte_entity_send(e, letter);
 }
 
+/* A large page counts at once and fades slowly, because an entity may have
+ * readers of large and of small pages side by side. */
+static void note_page(struct hte_rows *rows, size_t bytes)
+{
+    size_t faded = rows->page_bytes - rows->page_bytes / 16;
+
+    bytes = bytes > faded ? bytes : faded;
+    rows->page_bytes = bytes > PAGE_BYTES_MIN ? bytes : PAGE_BYTES_MIN;
+}
+
 static void finish(struct read *read,
                    ht_err err,
                    const ht_entity_record *rows,
@@ -65,6 +81,7 @@ static void finish(struct read *read,
     if (read->entity != NULL && read->entity->shard != NULL) {
         if (err == HT_OK) {
             hte_rows_merge(&page, &read->range, rows, count, read->changes);
+            note_page(read->entity->rows, page.len);
         }
         answer(read->entity, read->number, page.failed ? HT_ENOMEM : err,
                (ht_bytes){page.data, page.failed ? 0 : page.len});
@@ -78,32 +95,36 @@ on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
 {
     struct read *read = arg;
 
-    read->io->row_reads--;
+    read->io->read_bytes -= read->bytes;
     hte_queue_move(&read->io->marked, &read->manager->marked_ios);
     finish(read, err, rows, count);
 }
 
 bool hte_row_reads_next(const struct hte_manager *manager, struct hte_io *io)
 {
-    struct hte_rows *rows;
     struct read *read;
     struct hte_range range;
 
-    if (io->row_reads == (io == &manager->io ? STORE_READS_MAX : READS_MAX)) {
+    if (io->reads[0].count + io->reads[1].count == 0 ||
+        io->read_bytes >=
+            (io == &manager->io ? STORE_READ_BYTES_MAX : READ_BYTES_MAX)) {
         return false;
     }
-    rows = HTI_CONTAINER(hte_queue_pop(&io->readers), struct hte_rows, reader);
-    read = READ(rows->waiting_reads.first);
-    hte_queue_move(&read->link, &rows->reads);
-    hte_queue_move(&rows->reader,
-                   rows->waiting_reads.count > 0 ? &io->readers : NULL);
+    if (io->reads[!io->last_reads].count > 0) {
+        io->last_reads = !io->last_reads;
+    }
+    read = HTI_CONTAINER(hte_queue_pop(&io->reads[io->last_reads]), struct read,
+                         turn);
     if (hte_now(manager) >= read->until_ms) {
         finish(read, HT_ETIMEDOUT, NULL, 0);
         return true;
     }
     range = read->range;
     range.limit = read->needed;
-    io->row_reads++;
+    read->bytes = read->entity->rows->page_bytes > 0
+                      ? read->entity->rows->page_bytes
+                      : PAGE_BYTES_MAX;
+    io->read_bytes += read->bytes;
     hte_storage_read_rows(read->entity->type, read->entity->id, &range, on_page,
                           read);
     return true;
@@ -127,8 +148,8 @@ static void ask_storage(struct read *read)
     } else if (read->needed == 0) {
         finish(read, HT_OK, NULL, 0);
     } else {
-        hte_queue_move(&read->link, &e->rows->waiting_reads);
-        hte_queue_move(&e->rows->reader, &read->io->readers);
+        hte_queue_move(&read->turn, &read->io->reads[e->rows->reads.count > 0]);
+        hte_queue_move(&read->link, &e->rows->reads);
         (void)hte_row_reads_next(e->manager, read->io);
     }
 }
@@ -159,16 +180,13 @@ void hte_row_reads_begin(struct hte_entity *e, const struct hte_letter *letter)
 
 void hte_row_reads_abandon(struct hte_entity *e)
 {
-    if (e->rows == NULL) {
-        return;
-    }
-    hte_queue_move(&e->rows->reader, NULL);
-    while (e->rows->waiting_reads.count > 0) {
-        read_free(READ(hte_queue_pop(&e->rows->waiting_reads)));
-    }
-    while (e->rows->reads.count > 0) {
-        struct read *read = READ(e->rows->reads.first);
+    while (e->rows != NULL && e->rows->reads.count > 0) {
+        struct read *read = READ(hte_queue_pop(&e->rows->reads));
 
+        if (read->bytes == 0) {
+            read_free(read);
+            continue;
+        }
         read->entity = NULL;
         hti_bytes_fini(&read->asked);
         hte_queue_move(&read->link, &e->manager->abandoned_reads);
