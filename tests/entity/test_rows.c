@@ -564,23 +564,50 @@ static size_t reads_at_a_time(void)
     return count;
 }
 
-static void delete_large(ht_actor *self)
+static void on_no_row(ht_actor *self, const ht_entity_page *page, void *call)
+{
+    assert_int_equal(page->count, 0);
+    on_page(self, page, call);
+}
+
+static void miss_a_row(ht_actor *self)
+{
+    CHECK_OK(ht_entity_get_row(self, "x", on_no_row, take_call()));
+}
+
+static void put_kibs(ht_actor *self)
+{
+    CHECK_OK(fill(self, 1, 5 * KIB));
+}
+
+static void delete_kibs(ht_actor *self)
 {
     CHECK_OK(ht_entity_delete_row(self, "n00000"));
 }
 
+/* One row of 5 KiB is a small page, but the crowd asks for 100 of them. */
 TEST(test_the_store_gets_many_small_reads_at_a_time_and_few_large_ones)
 {
     prepare_crowd(NULL);
     assert_int_equal(reads_at_a_time(), 16);
     assert_int_equal(reads_at_a_time(), 256);
     filled = 0;
-    CHECK_OK(run_script(put_large));
+    CHECK_OK(run_script(put_kibs));
     CHECK_LIST("n00000= end", .prefix = "n");
-    CHECK_OK(run_script(delete_large));
+    CHECK_OK(run_script(delete_kibs));
     CHECK_LIST("a=1 a", .limit = 1);
-    assert_in_range(reads_at_a_time(), 27, 30);
+    for (int i = 0; i < 50; i++) {
+        CHECK_OK(run_script(miss_a_row));
+    }
+    assert_in_range(reads_at_a_time(), 32, 36);
     assert_int_equal(reads_at_a_time(), 256);
+}
+
+TEST(test_an_entity_that_has_found_no_row_gets_many_reads_at_a_time)
+{
+    prepare_crowd(NULL);
+    CHECK_OK(run_script(miss_a_row));
+    assert_in_range(reads_at_a_time(), 150, 170);
 }
 
 /* ---- the backlog -------------------------------------------------------- */

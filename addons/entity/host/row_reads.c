@@ -12,9 +12,7 @@
 #include "addons/entity/host/rows.h"
 #include "addons/entity/send/send.h"
 
-/* A read counts with the size of its entity's recent pages, because its limit
- * of rows says little about its size.  It counts as a full page if the entity
- * has had none yet. */
+/* A read counts with at least and at most this many bytes. */
 #define PAGE_BYTES_MIN ((size_t)64 << 10)
 #define PAGE_BYTES_MAX ((size_t)1 << 20)
 /* The store gets less than another storage, because the requests for the leases
@@ -61,14 +59,33 @@ answer(struct hte_entity *e, uint64_t number, ht_err err, ht_bytes page)
     hte_entity_send(e, letter);
 }
 
-/* A large page counts at once and fades slowly, because an entity may have
- * readers of large and of small pages side by side. */
-static void note_page(struct hte_rows *rows, size_t bytes)
+/* A read counts as if it got all the rows that it asks for, at the size of its
+ * entity's recent rows.  Before the first page, that size is not known. */
+static size_t expected_bytes(const struct read *read)
 {
-    size_t faded = rows->page_bytes - rows->page_bytes / 16;
+    uint64_t row = read->entity->rows->row_bytes;
+    uint64_t page = row > 0 ? row * read->needed : PAGE_BYTES_MAX;
 
-    bytes = bytes > faded ? bytes : faded;
-    rows->page_bytes = bytes > PAGE_BYTES_MIN ? bytes : PAGE_BYTES_MIN;
+    return page > PAGE_BYTES_MIN ? hte_min(page, PAGE_BYTES_MAX)
+                                 : PAGE_BYTES_MIN;
+}
+
+/* Larger rows count at once and fade slowly, because an entity may have large
+ * and small rows side by side.  If the first page is empty, the guess is that
+ * the highest limit fills a page, so that lookups that miss are not slow. */
+static void
+note_sizes(struct hte_rows *rows, const ht_entity_record *page, size_t count)
+{
+    size_t sum = 0, faded = rows->row_bytes - rows->row_bytes / 16;
+
+    for (size_t i = 0; i < count; i++) {
+        sum += strlen(page[i].id) + page[i].data.len;
+    }
+    if (count > 0) {
+        rows->row_bytes = sum / count > faded ? sum / count : faded;
+    } else if (rows->row_bytes == 0) {
+        rows->row_bytes = PAGE_BYTES_MAX / HT_ENTITY_PAGE_MAX;
+    }
 }
 
 static void finish(struct read *read,
@@ -81,7 +98,7 @@ static void finish(struct read *read,
     if (read->entity != NULL && read->entity->shard != NULL) {
         if (err == HT_OK) {
             hte_rows_merge(&page, &read->range, rows, count, read->changes);
-            note_page(read->entity->rows, page.len);
+            note_sizes(read->entity->rows, rows, count);
         }
         answer(read->entity, read->number, page.failed ? HT_ENOMEM : err,
                (ht_bytes){page.data, page.failed ? 0 : page.len});
@@ -121,9 +138,7 @@ bool hte_row_reads_next(const struct hte_manager *manager, struct hte_io *io)
     }
     range = read->range;
     range.limit = read->needed;
-    read->bytes = read->entity->rows->page_bytes > 0
-                      ? read->entity->rows->page_bytes
-                      : PAGE_BYTES_MAX;
+    read->bytes = expected_bytes(read);
     io->read_bytes += read->bytes;
     hte_storage_read_rows(read->entity->type, read->entity->id, &range, on_page,
                           read);
