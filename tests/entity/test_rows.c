@@ -437,6 +437,7 @@ TEST(test_the_steps_of_one_call_wait_for_the_queue)
 
 #define CROWD 1000
 static struct {
+    size_t rows; /* that each page must have */
     size_t ended, timed_out;
     size_t before_other; /* pages that had come when the other entity's came */
     size_t of_busy;      /* pages of the entities that read without a pause */
@@ -449,7 +450,7 @@ on_one_of_many(ht_actor *self, const ht_entity_page *page, void *arg)
     pages.ended++;
     pages.timed_out += page->err == HT_ETIMEDOUT;
     CHECK(page->err == HT_ETIMEDOUT ||
-          (page->err == HT_OK && page->count == 4));
+          (page->err == HT_OK && page->count == pages.rows));
 }
 
 static void read_many_pages(ht_actor *self)
@@ -467,6 +468,7 @@ static void on_other(ht_actor *self, const ht_entity_page *page, void *call)
 
 static void get_beside_the_crowd(ht_actor *self)
 {
+    CHECK_OK(ht_entity_get_row(self, "a", on_page, NULL));
     CHECK_OK(ht_entity_get_row(self, "a", on_other, take_call()));
 }
 
@@ -474,6 +476,7 @@ static void get_beside_the_crowd(ht_actor *self)
 static void prepare_crowd(const ht_entity_storage *storage)
 {
     memset(&pages, 0, sizeof(pages));
+    pages.rows = 4;
     start_scripts(storage);
     CHECK_OK(run_script(put_four));
     CHECK_OK(CALL(0, READ, B, .method = "Run"));
@@ -547,67 +550,53 @@ TEST(test_busy_entities_do_not_starve_a_crowd_of_readers)
     world_run(1000);
 }
 
-/* Returns how many of a crowd's reads the store gets at a time.  A write must
- * pass those that wait. */
-static size_t reads_at_a_time(void)
+/* Returns how many of a crowd's reads the store gets at a time, once the first
+ * pages have come.  A write must pass the reads that wait. */
+static size_t reads_at_a_time(size_t after_pages)
 {
     size_t count;
 
-    memset(&pages, 0, sizeof(pages));
-    world.nodes[0].cannot_list = true;
+    pages.ended = 0;
     CHECK_OK(run_script(read_many_pages));
+    while (pages.ended < after_pages) {
+        world_run(1);
+    }
+    world.nodes[0].cannot_list = true;
     CHECK_OK(run_script(change_state));
+    world_run(100);
     count = way_listings();
     world.nodes[0].cannot_list = false;
-    world_run(5000);
+    world_run(10000);
     CHECK(pages.ended == CROWD && pages.timed_out == 0);
     return count;
 }
 
-static void on_no_row(ht_actor *self, const ht_entity_page *page, void *call)
+static void put_a_long_history(ht_actor *self)
 {
-    assert_int_equal(page->count, 0);
-    on_page(self, page, call);
+    CHECK_OK(fill(self, 96, 5 * KIB));
 }
 
-static void miss_a_row(ht_actor *self)
-{
-    CHECK_OK(ht_entity_get_row(self, "x", on_no_row, take_call()));
-}
-
-static void put_kibs(ht_actor *self)
-{
-    CHECK_OK(fill(self, 1, 5 * KIB));
-}
-
-static void delete_kibs(ht_actor *self)
-{
-    CHECK_OK(ht_entity_delete_row(self, "n00000"));
-}
-
-/* One row of 5 KiB is a small page, but the crowd asks for 100 of them. */
 TEST(test_the_store_gets_many_small_reads_at_a_time_and_few_large_ones)
 {
     prepare_crowd(NULL);
-    assert_int_equal(reads_at_a_time(), 16);
-    assert_int_equal(reads_at_a_time(), 256);
-    filled = 0;
-    CHECK_OK(run_script(put_kibs));
-    CHECK_LIST("n00000= end", .prefix = "n");
-    CHECK_OK(run_script(delete_kibs));
-    CHECK_LIST("a=1 a", .limit = 1);
-    for (int i = 0; i < 50; i++) {
-        CHECK_OK(run_script(miss_a_row));
-    }
-    assert_in_range(reads_at_a_time(), 32, 36);
-    assert_int_equal(reads_at_a_time(), 256);
+    assert_int_equal(reads_at_a_time(50), 256);
+    CHECK_OK(run_script(put_a_long_history));
+    pages.rows = 100;
+    assert_in_range(reads_at_a_time(400), 32, 36);
 }
 
-TEST(test_an_entity_that_has_found_no_row_gets_many_reads_at_a_time)
+static void put_one_line(ht_actor *self)
+{
+    CHECK_OK(fill(self, 1, 50 * KIB));
+}
+
+/* A hundred rows of this size would fill a page. */
+TEST(test_reads_that_find_few_of_their_rows_count_as_small)
 {
     prepare_crowd(NULL);
-    CHECK_OK(run_script(miss_a_row));
-    assert_in_range(reads_at_a_time(), 150, 170);
+    CHECK_OK(run_script(put_one_line));
+    pages.rows = 5;
+    assert_in_range(reads_at_a_time(100), 150, 256);
 }
 
 /* ---- the backlog -------------------------------------------------------- */

@@ -4,9 +4,9 @@
  * It copies those changes when it begins, because a write may drop them from
  * the queue after the storage has read the page.
  *
- * The bytes that a storage reads at a time are limited.  A crowd of readers
- * would otherwise delay the store's heartbeats and leases, and so end the
- * streams and calls of all other entities. */
+ * The bytes that a storage is expected to read at a time are limited.  A crowd
+ * of readers would otherwise delay the store's heartbeats and leases, and so
+ * end the streams and calls of all other entities. */
 #include "addons/entity/base/row_merge.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/host/rows.h"
@@ -15,6 +15,10 @@
 /* A read counts with at least and at most this many bytes. */
 #define PAGE_BYTES_MIN ((size_t)64 << 10)
 #define PAGE_BYTES_MAX ((size_t)1 << 20)
+/* An entity's rows count with this size until one has been read. */
+#define UNKNOWN_ROW_BYTES ((size_t)16 << 10)
+/* An entity's further reads wait with those of the other crowds. */
+#define FEW_READS 16
 /* The store gets less than another storage, because the requests for the leases
  * wait behind those pages. */
 #define READ_BYTES_MAX       (256 * PAGE_BYTES_MAX)
@@ -27,8 +31,9 @@ struct read {
     struct hte_io *io;
     uint64_t number;
     uint64_t until_ms; /* The read fails if its turn comes later. */
-    size_t bytes;      /* This is 0 until the storage gets the read. */
-    uint32_t needed;   /* The storage is asked for this many rows. */
+    size_t bytes;      /* This is 0 unless the storage has the read. */
+    uint32_t needed;   /* The page needs this many of the storage's rows. */
+    bool is_trial;     /* The storage was last asked for fewer rows. */
     struct hti_bytes asked;
     /* These two point into `asked`. */
     struct hte_range range;
@@ -59,20 +64,8 @@ answer(struct hte_entity *e, uint64_t number, ht_err err, ht_bytes page)
     hte_entity_send(e, letter);
 }
 
-/* A read counts as if it got all the rows that it asks for, at the size of its
- * entity's recent rows.  Before the first page, that size is not known. */
-static size_t expected_bytes(const struct read *read)
-{
-    uint64_t row = read->entity->rows->row_bytes;
-    uint64_t page = row > 0 ? row * read->needed : PAGE_BYTES_MAX;
-
-    return page > PAGE_BYTES_MIN ? hte_min(page, PAGE_BYTES_MAX)
-                                 : PAGE_BYTES_MIN;
-}
-
 /* Larger rows count at once and fade slowly, because an entity may have large
- * and small rows side by side.  If the first page is empty, the guess is that
- * the highest limit fills a page, so that lookups that miss are not slow. */
+ * and small rows side by side. */
 static void
 note_sizes(struct hte_rows *rows, const ht_entity_record *page, size_t count)
 {
@@ -81,11 +74,15 @@ note_sizes(struct hte_rows *rows, const ht_entity_record *page, size_t count)
     for (size_t i = 0; i < count; i++) {
         sum += strlen(page[i].id) + page[i].data.len;
     }
-    if (count > 0) {
-        rows->row_bytes = sum / count > faded ? sum / count : faded;
-    } else if (rows->row_bytes == 0) {
-        rows->row_bytes = PAGE_BYTES_MAX / HT_ENTITY_PAGE_MAX;
-    }
+    rows->row_bytes = sum / count > faded ? sum / count : faded;
+}
+
+static void wait_for_turn(struct read *read)
+{
+    bool is_crowd = read->entity->rows->reads.count > FEW_READS;
+
+    read->bytes = 0;
+    hte_queue_move(&read->turn, &read->io->reads[is_crowd]);
 }
 
 static void finish(struct read *read,
@@ -98,7 +95,6 @@ static void finish(struct read *read,
     if (read->entity != NULL && read->entity->shard != NULL) {
         if (err == HT_OK) {
             hte_rows_merge(&page, &read->range, rows, count, read->changes);
-            note_sizes(read->entity->rows, rows, count);
         }
         answer(read->entity, read->number, page.failed ? HT_ENOMEM : err,
                (ht_bytes){page.data, page.failed ? 0 : page.len});
@@ -114,15 +110,42 @@ on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
 
     read->io->read_bytes -= read->bytes;
     hte_queue_move(&read->io->marked, &read->manager->marked_ios);
+    if (read->entity != NULL && err == HT_OK && count > 0) {
+        note_sizes(read->entity->rows, rows, count);
+        if (read->is_trial && rows[count - 1].number != 0) {
+            wait_for_turn(read);
+            return;
+        }
+    }
     finish(read, err, rows, count);
+}
+
+/* A read counts as if it got all the rows that it asks for.  But most reads of
+ * a crowd find only the latest rows.  So while others wait, a read first asks
+ * for a small page, and waits again for a whole one if more rows follow. */
+static void send_read(struct read *read, bool others_wait)
+{
+    const struct hte_entity *e = read->entity;
+    uint64_t row =
+        e->rows->row_bytes > 0 ? e->rows->row_bytes : UNKNOWN_ROW_BYTES;
+    uint32_t few = (uint32_t)(PAGE_BYTES_MIN / row) + 2;
+    struct hte_range range = read->range;
+
+    read->is_trial = !read->is_trial && others_wait && few < read->needed / 2;
+    range.limit = read->is_trial ? few : read->needed;
+    read->bytes = row * range.limit > PAGE_BYTES_MIN
+                      ? hte_min(row * range.limit, PAGE_BYTES_MAX)
+                      : PAGE_BYTES_MIN;
+    read->io->read_bytes += read->bytes;
+    hte_storage_read_rows(e->type, e->id, &range, on_page, read);
 }
 
 bool hte_row_reads_next(const struct hte_manager *manager, struct hte_io *io)
 {
+    size_t waiting = io->reads[0].count + io->reads[1].count;
     struct read *read;
-    struct hte_range range;
 
-    if (io->reads[0].count + io->reads[1].count == 0 ||
+    if (waiting == 0 ||
         io->read_bytes >=
             (io == &manager->io ? STORE_READ_BYTES_MAX : READ_BYTES_MAX)) {
         return false;
@@ -134,14 +157,9 @@ bool hte_row_reads_next(const struct hte_manager *manager, struct hte_io *io)
                          turn);
     if (hte_now(manager) >= read->until_ms) {
         finish(read, HT_ETIMEDOUT, NULL, 0);
-        return true;
+    } else {
+        send_read(read, waiting > 1);
     }
-    range = read->range;
-    range.limit = read->needed;
-    read->bytes = expected_bytes(read);
-    io->read_bytes += read->bytes;
-    hte_storage_read_rows(read->entity->type, read->entity->id, &range, on_page,
-                          read);
     return true;
 }
 
@@ -163,8 +181,8 @@ static void ask_storage(struct read *read)
     } else if (read->needed == 0) {
         finish(read, HT_OK, NULL, 0);
     } else {
-        hte_queue_move(&read->turn, &read->io->reads[e->rows->reads.count > 0]);
         hte_queue_move(&read->link, &e->rows->reads);
+        wait_for_turn(read);
         (void)hte_row_reads_next(e->manager, read->io);
     }
 }
