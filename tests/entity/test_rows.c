@@ -587,7 +587,7 @@ TEST(test_the_store_gets_many_small_reads_at_a_time_and_few_large_ones)
 
 static void put_one_line(ht_actor *self)
 {
-    CHECK_OK(fill(self, 1, 50 * KIB));
+    CHECK_OK(fill(self, 1, 40 * KIB));
 }
 
 /* A hundred rows of this size would fill a page. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* row_reads.c - answers the reads of rows that an entity's actor asks for.  A
- * read takes one page from the storage, and lays the waiting changes over it.
+ * read takes a page from the storage, and lays the waiting changes over it.
  * It copies those changes when it begins, because a write may drop them from
  * the queue after the storage has read the page.
  *
@@ -17,7 +17,7 @@
 #define PAGE_BYTES_MAX ((size_t)1 << 20)
 /* An entity's rows count with this size until one has been read. */
 #define UNKNOWN_ROW_BYTES ((size_t)16 << 10)
-/* An entity's further reads wait with those of the other crowds. */
+/* An entity with more reads than this counts as a crowd. */
 #define FEW_READS 16
 /* The store gets less than another storage, because the requests for the leases
  * wait behind those pages. */
@@ -30,7 +30,7 @@ struct read {
     struct hte_manager *manager;
     struct hte_io *io;
     uint64_t number;
-    uint64_t until_ms; /* The read fails if its turn comes later. */
+    uint64_t until_ms; /* The read fails if it gets a turn after this. */
     size_t bytes;      /* This is 0 unless the storage has the read. */
     uint32_t needed;   /* The page needs this many of the storage's rows. */
     bool is_trial;     /* The storage was last asked for fewer rows. */
@@ -121,21 +121,23 @@ on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
 }
 
 /* A read counts as if it got all the rows that it asks for.  But most reads of
- * a crowd find only the latest rows.  So while others wait, a read first asks
- * for a small page, and waits again for a whole one if more rows follow. */
+ * a crowd find only the latest rows.  So while others wait, a large read first
+ * asks for an eighth of its page or less.  If more rows follow, it drops that
+ * trial and waits again for the whole page. */
 static void send_read(struct read *read, bool others_wait)
 {
     const struct hte_entity *e = read->entity;
     uint64_t row =
         e->rows->row_bytes > 0 ? e->rows->row_bytes : UNKNOWN_ROW_BYTES;
-    uint32_t few = (uint32_t)(PAGE_BYTES_MIN / row) + 2;
+    size_t whole = hte_min(row * read->needed, PAGE_BYTES_MAX);
+    uint32_t few = (uint32_t)(hte_min(whole / 8, PAGE_BYTES_MIN) / row);
     struct hte_range range = read->range;
 
-    read->is_trial = !read->is_trial && others_wait && few < read->needed / 2;
+    read->is_trial =
+        !read->is_trial && others_wait && few > 0 && whole > 2 * PAGE_BYTES_MIN;
     range.limit = read->is_trial ? few : read->needed;
-    read->bytes = row * range.limit > PAGE_BYTES_MIN
-                      ? hte_min(row * range.limit, PAGE_BYTES_MAX)
-                      : PAGE_BYTES_MIN;
+    read->bytes =
+        read->is_trial || whole < PAGE_BYTES_MIN ? PAGE_BYTES_MIN : whole;
     read->io->read_bytes += read->bytes;
     hte_storage_read_rows(e->type, e->id, &range, on_page, read);
 }
