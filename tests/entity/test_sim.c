@@ -490,6 +490,7 @@ static bool is_busy(void)
                world.nodes[i].manager == NULL ||
                world.nodes[i].manager->types == NULL ||
                world.nodes[i].manager->types->busy.count > 0 ||
+               world.nodes[i].manager->types->io->read_bytes > 0 ||
                world.nodes[i].manager->call_queues != NULL ||
                world.nodes[i].manager->types->polled.count > 0;
         world_restart(i);
@@ -550,8 +551,7 @@ static void settle(void)
         }
     }
     if (seconds == 280) {
-        sim_violation(world.sim,
-                      "calls, posts, backlogs or shards do not settle");
+        sim_violation(world.sim, "calls, posts, rows or shards do not settle");
     }
 }
 
