@@ -121,11 +121,26 @@ void check_items(unsigned diary, const Book *book)
     }
 }
 
+/* An entity is still busy after its answer while it writes a backlog of rows.
+ * Two such entities fill an awake_max of 2, and the host refuses a third. */
+static void wait_for_room(void)
+{
+    for (unsigned i = 0; world.type.awake_max != 0 && i < sim_nodes(world.sim);
+         i++) {
+        const struct hte_type *type = world.nodes[i].manager->types;
+
+        for (unsigned ms = 0; type->busy.count > 0 && ms < 10000; ms += 20) {
+            world_run(20);
+        }
+    }
+}
+
 /* Appends an entry that is no op, and returns the length of the diary. */
 static uint32_t write_last(unsigned diary)
 {
     static struct world_call write;
 
+    wait_for_room();
     write = (struct world_call){.name = names[diary], .timeout_ms = 60000};
     world_call(0, &write, DEED(.entry = OPS_MAX - 1));
     while (!write.ended) {
