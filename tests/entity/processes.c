@@ -12,6 +12,7 @@
 
 #define PROCESSES_MAX 8 /* of a node, at a time */
 #define DRAIN_MS      5000
+#define POST_CRASHES  8 /* that a post may run into, as limits.md says */
 
 static struct process {
     enum { FREE, READY, PROMOTED, RETIRED } stage;
@@ -99,8 +100,33 @@ static void crash(unsigned i, struct process *p, const char *label)
 
 /* ---- what replaces hardtack/layer.h -------------------------------------- */
 
+static bool has_last_chance(const struct hte_queue *requests)
+{
+    for (struct hte_queue_node *s = requests->first; s != NULL; s = s->next) {
+        if (HTE_REQUEST_OF(s, in_stage)->crashes >= POST_CRASHES - 1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether the next crash may fail a post that is not blamed for it. */
+static bool is_crash_one_too_many(unsigned i)
+{
+    const struct hte_type *type = world.nodes[i].manager->types;
+
+    for (const struct hte_entity *e = type != NULL ? type->entities : NULL;
+         e != NULL; e = e->hh.next) {
+        if (has_last_chance(&e->waiting) || has_last_chance(&e->running)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns whether the record arrives.  A second kill during the trials may
- * convict an innocent call, so it comes only if the test allows failures. */
+ * convict an innocent call, and so may a long run of crashes.  Both come only
+ * if the test allows failures. */
 static bool survives(unsigned i, struct process *p)
 {
     const struct hte_subprocess *subprocess =
@@ -110,7 +136,8 @@ static bool survives(unsigned i, struct process *p)
         sim_below(world.sim, 1000) >= world.record_faults) {
         return !p->dead;
     }
-    if (sim_below(world.sim, 2) == 0) {
+    if (sim_below(world.sim, 2) == 0 ||
+        (!world.kills_convict && is_crash_one_too_many(i))) {
         world.nodes[i].upgrade_due = true;
     } else if (sim_below(world.sim, 2) == 0 &&
                (world.kills_convict ||
