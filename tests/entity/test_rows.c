@@ -437,6 +437,7 @@ TEST(test_the_steps_of_one_call_wait_for_the_queue)
 
 #define CROWD 1000
 static struct {
+    ht_entity_range range;
     size_t rows; /* that each page must have */
     size_t ended, timed_out;
     size_t before_other; /* pages that had come when the other entity's came */
@@ -456,7 +457,7 @@ on_one_of_many(ht_actor *self, const ht_entity_page *page, void *arg)
 static void read_many_pages(ht_actor *self)
 {
     for (int i = 0; i < CROWD; i++) {
-        CHECK_OK(ht_entity_list_rows(self, NULL, on_one_of_many, NULL));
+        CHECK_OK(ht_entity_list_rows(self, &pages.range, on_one_of_many, NULL));
     }
 }
 
@@ -587,7 +588,7 @@ TEST(test_the_store_gets_many_small_reads_at_a_time_and_few_large_ones)
 
 static void put_one_line(ht_actor *self)
 {
-    CHECK_OK(fill(self, 1, 40 * KIB));
+    CHECK_OK(fill(self, 1, 50 * KIB));
 }
 
 /* A hundred rows of this size would fill a page. */
@@ -597,6 +598,36 @@ TEST(test_reads_that_find_few_of_their_rows_count_as_small)
     CHECK_OK(run_script(put_one_line));
     pages.rows = 5;
     assert_in_range(reads_at_a_time(100), 150, 256);
+}
+
+static void put_two_lines(ht_actor *self)
+{
+    CHECK_OK(fill(self, 2, 40 * KIB));
+}
+
+/* A trial has room for three of these rows. */
+TEST(test_reads_that_find_a_few_large_rows_count_as_small)
+{
+    prepare_crowd(NULL);
+    CHECK_OK(run_script(put_two_lines));
+    pages.range.prefix = "n";
+    pages.rows = 2;
+    assert_in_range(reads_at_a_time(100), 120, 140);
+}
+
+static void put_a_picture(ht_actor *self)
+{
+    CHECK_OK(fill(self, 1, 140 * KIB));
+}
+
+/* A trial of such rows would add too much to the load when it is dropped. */
+TEST(test_rows_above_an_eighth_of_a_page_get_no_trial)
+{
+    prepare_crowd(NULL);
+    CHECK_OK(run_script(put_a_picture));
+    pages.range.prefix = "n";
+    pages.rows = 1;
+    assert_int_equal(reads_at_a_time(300), 16);
 }
 
 /* ---- the backlog -------------------------------------------------------- */

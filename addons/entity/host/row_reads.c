@@ -130,14 +130,14 @@ static void send_read(struct read *read, bool others_wait)
     uint64_t row =
         e->rows->row_bytes > 0 ? e->rows->row_bytes : UNKNOWN_ROW_BYTES;
     size_t whole = hte_min(row * read->needed, PAGE_BYTES_MAX);
-    uint32_t few = (uint32_t)(hte_min(whole / 8, PAGE_BYTES_MIN) / row);
+    size_t few = hte_min(whole / 8, PAGE_BYTES_MIN + 2 * row) / row;
     struct hte_range range = read->range;
 
     read->is_trial =
         !read->is_trial && others_wait && few > 0 && whole > 2 * PAGE_BYTES_MIN;
-    range.limit = read->is_trial ? few : read->needed;
-    read->bytes =
-        read->is_trial || whole < PAGE_BYTES_MIN ? PAGE_BYTES_MIN : whole;
+    range.limit = read->is_trial ? (uint32_t)few : read->needed;
+    read->bytes = read->is_trial ? few * row : whole;
+    read->bytes = read->bytes > PAGE_BYTES_MIN ? read->bytes : PAGE_BYTES_MIN;
     read->io->read_bytes += read->bytes;
     hte_storage_read_rows(e->type, e->id, &range, on_page, read);
 }
