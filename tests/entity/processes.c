@@ -12,7 +12,7 @@
 
 #define PROCESSES_MAX 8 /* of a node, at a time */
 #define DRAIN_MS      5000
-#define POST_CRASHES  8 /* that a post may run into, as limits.md says */
+#define POST_CRASHES  8 /* A post fails when it runs into this many. */
 
 static struct process {
     enum { FREE, READY, PROMOTED, RETIRED } stage;
@@ -103,7 +103,10 @@ static void crash(unsigned i, struct process *p, const char *label)
 static bool has_last_chance(const struct hte_queue *requests)
 {
     for (struct hte_queue_node *s = requests->first; s != NULL; s = s->next) {
-        if (HTE_REQUEST_OF(s, in_stage)->crashes >= POST_CRASHES - 1) {
+        const struct hte_request *request = HTE_REQUEST_OF(s, in_stage);
+
+        if (request->kind == KIND(POST) &&
+            request->crashes >= POST_CRASHES - 1) {
             return true;
         }
     }
