@@ -122,8 +122,9 @@ on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
 
 /* A read counts as if it got all the rows that it asks for.  But most reads of
  * a crowd find only the latest rows.  So while others wait, a large read first
- * asks for an eighth of its page or less.  If more rows follow, it drops that
- * trial and waits again for the whole page. */
+ * asks for the smallest page and two more rows, so that a few large rows fit
+ * too.  If more rows follow, it drops that trial and waits again for the whole
+ * page.  A trial has at most an eighth of the page, which limits that waste. */
 static void send_read(struct read *read, bool others_wait)
 {
     const struct hte_entity *e = read->entity;
