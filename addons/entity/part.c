@@ -13,9 +13,9 @@
 static const ht_section sections[] = {
     {.name = "entities",
      .settings = hte_settings,
-     .help = "Actors that the cluster places, wakes and keeps; see "
-             "docs/entities.md.  Every node can call them, and plugins host "
-             "their types."},
+     .help = "Entities are actors with persistent state, which the cluster "
+             "places on its nodes and wakes on demand; see docs/entities.md.  "
+             "Every node can call them, and plugins host their types."},
     {.name = NULL},
 };
 

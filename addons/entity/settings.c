@@ -18,41 +18,44 @@ const ht_setting hte_settings[] = {
      FIELD(TEXT, store),
      .value = "NAME",
      .standard_text = HTI_KV_STORE,
-     .help = "The store that says which node owns which entities."},
+     .help =
+         "The name of the store that records which node owns which entities."},
     {.name = "alone",
      .option = "entities-alone",
      FIELD(BOOL, alone),
-     .help = "Use no store: all entities live on this node, and their state is "
-             "in its memory."},
+     .help = "Run all entities on this node, without a store.  By default, "
+             "their state is then kept only in the node's memory."},
     {.name = "lease",
      .option = "entities-lease",
      FIELD(MS, lease_ms),
      .standard = 3000,
      .min = HTI_KV_LEASE_TTL_MIN,
      .max = HTI_KV_TTL_MAX,
-     .help = "How long the entities of a dead node wait until they wake on "
-             "another one."},
+     .help = "If this node dies, how long other nodes wait before taking over "
+             "its entities."},
     {.name = "weight",
      .option = "entities-weight",
      FIELD(COUNT, weight),
      .standard = 100,
      .max = 1000000,
-     .help = "This node's share of the entities, beside the weights of the "
-             "other nodes."},
+     .help = "This node's share of the entities, relative to the weights of "
+             "the other nodes."},
     {.name = "calls",
      .option = "entities-calls",
      FIELD(COUNT, calls_max),
      .standard = 65536,
      .max = 500000,
      .help =
-         "How many calls to entities this node keeps until they are answered."},
+         "The maximum number of outstanding calls from this node to entities."},
     {.name = "changes",
      .option = "entities-changes",
      FIELD(TEXT, changes),
      .words = "check strict warn",
      .standard_text = "check",
-     .help = "Which new code of a type the node refuses: with check, code that "
-             "would misread a stored state; with strict, also code that it "
-             "would warn of; with warn, none."},
+     .help = "How strictly new code is checked against stored states: check, "
+             "strict or warn.  check: refuse code that would misread the "
+             "states.  strict: also refuse code that would otherwise only get "
+             "a warning.  warn: refuse nothing.  Any other word acts as check, "
+             "and the node logs a warning."},
     {HTI_END_OF_OWN_SECTION},
 };

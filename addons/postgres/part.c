@@ -27,17 +27,16 @@ static const ht_setting settings[] = {
     {.name = "url",
      FIELD(TEXT, url),
      .value = "TEXT",
-     .otherwise = "what libpq's environment variables say, such as PGHOST",
+     .otherwise = "taken from libpq's environment variables, such as PGHOST",
      .example = "host=db dbname=shop user=shop",
-     .help = "The connection string or URI of the database, as libpq reads "
-             "it."},
+     .help = "The database's connection string or URI, in libpq's format."},
     {.name = "password_file",
      FIELD(TEXT, password_file),
      .value = "FILE",
      .otherwise = "none",
      .example = "/etc/hardtack/postgres-password",
-     .help = "A file whose first line is the password.  It needs the "
-             "permissions of a cookie's file, and is read at the start."},
+     .help = "A file whose first line is the password.  The file is read at "
+             "startup, and needs the same permissions as a cookie file."},
     {.name = "password_env",
      FIELD(TEXT, password_env),
      .value = "NAME",
@@ -49,12 +48,12 @@ static const ht_setting settings[] = {
      .value = "TYPES",
      .otherwise = "none",
      .example = "order, cart",
-     .help = "The types of entities that keep their states in this database.  "
-             "Their code must not name a storage."},
+     .help = "The entity types whose states are stored in this database.  "
+             "Their code must not specify a storage of its own."},
     {.name = "json",
      FIELD(BOOL, json),
-     .help = "Also keep a copy of each state as jsonb in the table "
-             "hardtack_state, for queries with SQL."},
+     .help = "Also keep a jsonb copy of each state in the hardtack_state "
+             "table, so that you can query it with SQL."},
     {HTI_END_OF_OWN_SECTION},
 };
 
@@ -62,8 +61,8 @@ static const ht_section sections[] = {
     {.name = HTP_SECTION,
      .settings = settings,
      .size = sizeof(struct htp_section),
-     .help = "A PostgreSQL database; see docs/postgres.md.  It needs the "
-             "library libpq."},
+     .help = "A PostgreSQL database; see docs/postgres.md.  Using it requires "
+             "the libpq library."},
     {.name = NULL},
 };
 

@@ -20,51 +20,55 @@ const ht_setting gw_issuer_settings[] = {
      .value = "URL",
      .example = "https://login.example.org/realms/shop",
      .required = true,
-     .help = "The issuer, exactly as the claim iss of its tokens has it.  Its "
-             "keys are found there by OpenID Connect Discovery."},
+     .help =
+         "The issuer's URL, exactly as it appears in the `iss` claim of its "
+         "tokens.  Unless `keys_file` or `keys_url` is set, the gateway finds "
+         "the issuer's keys by OpenID Connect Discovery at this URL."},
     {.name = "audience",
      ISSUER(LIST, audiences),
      .example = "shop-api",
      .required = true,
-     .help = "The claim aud of a token must contain one of these."},
+     .help = "The accepted audiences.  A token's `aud` claim must contain one "
+             "of them."},
     {.name = "audience_claim",
      ISSUER(TEXT, audience_claim),
      .value = "NAME",
      .standard_text = "aud",
-     .help = "The claim that is compared with audience.  The access tokens of "
-             "Amazon Cognito need client_id."},
+     .help = "The claim that is checked against `audience`.  For Amazon "
+             "Cognito access tokens, use client_id."},
     {.name = "require_at_jwt",
      ISSUER(BOOL, require_at_jwt),
-     .help = "Accept only tokens of the type at+jwt (RFC 9068), so that an ID "
-             "token cannot pass for an access token."},
+     .help = "Accept only tokens of type at+jwt (RFC 9068), so that an ID "
+             "token cannot be used as an access token."},
     {.name = "keys_file",
      ISSUER(TEXT, keys_file),
      .value = "FILE",
      .otherwise = "discovery",
      .example = "/etc/hardtack/issuer.jwks",
-     .help =
-         "The issuer's public keys, as JWKS or PEM, in place of discovery."},
+     .help = "A file containing the issuer's public keys, in JWKS or PEM "
+             "format.  It is used instead of discovery."},
     {.name = "keys_url",
      ISSUER(TEXT, keys_url),
      .value = "URL",
      .otherwise = "discovery",
      .example = "https://login.example.org/jwks",
-     .help = "The URL of the issuer's JWKS, in place of discovery.  Use http "
-             "only on a network that you trust."},
+     .help =
+         "The URL of the issuer's JSON Web Key Set (JWKS).  It is used instead "
+         "of discovery.  Use plain http only on a network that you trust."},
     {.name = "ca",
      ISSUER(TEXT, ca),
      .value = "FILE",
-     .otherwise = "those of the system",
+     .otherwise = "the system's authorities",
      .example = "/etc/hardtack/tls/issuer-ca.pem",
-     .help = "The authorities (PEM) that may sign the certificate of the "
-             "issuer's web server."},
+     .help = "The certificate authorities (PEM) to trust when connecting to "
+             "the issuer's web server."},
     {.name = "certificate",
      ISSUER(TEXT, certificate),
      .value = "FILE",
      .otherwise = "none",
      .example = "/etc/hardtack/tls/issuer-client.pem",
-     .help = "The certificate chain (PEM) that the gateway shows to a web "
-             "server that asks for one."},
+     .help = "The client certificate chain (PEM) that the gateway presents if "
+             "the issuer's web server asks for one."},
     {.name = "private_key",
      ISSUER(TEXT, private_key),
      .value = "FILE",
@@ -76,35 +80,37 @@ const ht_setting gw_issuer_settings[] = {
      .value = "URL | environment",
      .otherwise = "none",
      .example = "http://proxy.example:3128",
-     .help = "The proxy through which the keys are fetched.  environment: the "
-             "one that https_proxy, http_proxy and no_proxy select."},
+     .help = "The proxy through which the keys are fetched.  With "
+             "`environment`, the proxy is chosen by the https_proxy, "
+             "http_proxy, all_proxy and no_proxy variables."},
     {.name = "user_claim",
      ISSUER(TEXT, user_claim),
      .value = "NAME",
      .standard_text = "sub",
-     .help = "The claim that names the user.  Choose one that users cannot "
-             "change.  The claim email counts only with email_verified."},
+     .help = "The claim that identifies the user.  Choose one that users "
+             "cannot change.  If you choose `email`, a token is accepted only "
+             "if its `email_verified` claim is true."},
     {.name = "prefix",
      ISSUER(TEXT, prefix),
      HTI_LITERAL,
      .otherwise = "none",
      .example = "staff-",
      .help =
-         "A text that is put before the user and each claim of this issuer. "
-         " If there are several issuers, each needs one."},
+         "A prefix added to the user name and to each claim in this issuer's "
+         "tokens.  If there are several issuers, each one needs a prefix."},
     {.name = "refresh",
      ISSUER(MS, refresh_ms),
      .standard = 300000,
      .min = 1000,
-     .help =
-         "How often the keys are read again.  They are also read at SIGHUP, "
-         "and when a token names an unknown key."},
+     .help = "How often to reload the issuer's keys.  They are also reloaded "
+             "on SIGHUP, and when a token refers to an unknown key."},
     {.name = "clock_skew",
      ISSUER(MS, clock_skew_ms),
      .standard = 10000,
      .max = 600000,
-     .help = "How long before its claim nbf a token is accepted, because the "
-             "issuer's clock may be ahead."},
+     .help = "The allowance for an issuer whose clock is ahead.  A token is "
+             "accepted up to this long before the time in its `nbf` (not "
+             "before) claim."},
     {HTI_END_OF_OWN_SECTION},
 };
 

@@ -26,72 +26,78 @@ const ht_setting hts_kv_settings[] = {
      .value = "NAME",
      .standard_text = HTI_KV_STORE,
      .option = "kv-store",
-     .help =
-         "The store's name.  It must be the same on all members.  The store's "
-         "actor is hardtack.kv, or hardtack.kv.NAME with another name."},
+     .help = "The store's name.  It must be the same on all members.  The "
+             "store's actor is named hardtack.kv for the default name, and "
+             "hardtack.kv.NAME for any other."},
     {.name = "members",
      KV(LIST, members),
      .value = "NODE@HOST, ...",
      .example = "a@node1.example, b@node2.example, c@node3.example",
      .option = "kv-members",
-     .help = "The nodes that keep the store; give all of them the same list.  "
-             "They create the store when all run with empty directories, and "
-             "they replace a member that has lost its directory.  It excludes "
-             "`bootstrap`."},
+     .help = "The nodes that hold the store's replicas.  Give all of them the "
+             "same list.  They create the store once they are all running with "
+             "empty directories, and they replace any member that has lost its "
+             "directory.  This setting cannot be combined with `bootstrap`."},
     {.name = "postgres",
      KV(TEXT, postgres),
      .value = "LABEL",
      .otherwise = "none",
      .example = "shop",
-     .help = "Keep the store in the database of the section [postgres LABEL]; "
-             "see docs/postgres-alone.md.  The node then has no `directory` "
-             "and no `members`.  The defaults of `bytes` and `snapshot_bytes` "
-             "become 16MiB, and that of `snapshot_entries` 4096."},
+     .help = "Keep the store in the database that the [postgres LABEL] section "
+             "describes; see docs/postgres-alone.md.  This setting cannot be "
+             "combined with `directory`, `members` or `bootstrap`.  It changes "
+             "the defaults of `bytes` and `snapshot_bytes` to 16MiB, and the "
+             "default of `snapshot_entries` to 4096."},
     HTS_RAFT_SETTINGS(ht_kv_config),
     {.name = "bytes",
      KV(BYTES64, bytes_max),
-     .otherwise = "4GiB, or half of the memory of the machine or the container "
-                  "if that is less",
+     .otherwise =
+         "4GiB, or half of the machine's or container's memory if that is less",
      .example = "4GiB",
      .help =
-         "How much memory keys, values and leases may take.  A small key takes "
-         "some 200 bytes more than its text.  The leader's setting counts.  "
-         "Locks, global names and the owners of entities have a reserve beyond "
-         "it: a sixteenth, but at least 4 MiB."},
+         "The maximum amount of memory for keys, values and leases.  A small "
+         "key takes about 200 bytes more than its text.  The leader's setting "
+         "applies to the whole store.  Locks, global names and the records of "
+         "who owns entities may also use a reserve beyond this limit.  The "
+         "reserve is a sixteenth of the limit, but at least 4 MiB."},
     {.name = "leases",
      KV(COUNT, leases_max),
      .standard = 100000,
-     .help = "How many leases there may be.  The leader's setting counts."},
+     .help = "The maximum number of leases.  The leader's setting applies to "
+             "the whole store."},
     {.name = "watchers",
      KV(COUNT, watchers_max),
      .standard = 4096,
-     .help = "How many watchers this member may have."},
+     .help = "The maximum number of watchers on this member."},
     {.name = "history",
      KV(COUNT, history_max),
      .standard = HTS_KV_HISTORY_MAX,
-     .help = "How many changes are kept for watchers."},
+     .help = "The maximum number of recent changes that are kept so that "
+             "watchers can catch up."},
     {.name = "history_bytes",
      KV(BYTES, history_bytes_max),
-     .otherwise = "64MiB, or a 32nd of the memory of the machine or the "
-                  "container if that is less",
+     .otherwise = "64MiB, or 1/32 of the machine's or container's memory if "
+                  "that is less",
      .example = "64MiB",
-     .help = "The same in bytes."},
+     .help = "The maximum total size of the recent changes that are kept for "
+             "watchers."},
     {.name = "requests",
      KV(COUNT, requests_max),
      .standard = 16384,
-     .help = "How many requests of this node may be in progress."},
+     .help = "The maximum number of outstanding requests from this node to the "
+             "store."},
     {.name = "request_timeout",
      KV(MS, request_timeout_ms),
      .standard = 4500,
-     .help = "How long a request is repeated before it fails."},
+     .help = "How long a request is retried before it fails."},
     {HTI_END_OF_OWN_SECTION},
 };
 
 static const ht_section sections[] = {
     {.name = "kv",
      .settings = hts_kv_settings,
-     .help = "A member of a replicated key-value store; see docs/kv.md.  "
-             "Without this section there is none."},
+     .help = "Makes this node a member of a replicated key-value store; see "
+             "docs/kv.md.  Without this section, the node is not a member."},
     {.name = NULL},
 };
 

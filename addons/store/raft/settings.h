@@ -22,60 +22,66 @@
      .example = "/var/lib/hardtack/kv",                                        \
      .option = "kv-directory",                                                 \
      .required = true,                                                         \
-     .help =                                                                   \
-         "This member's directory, which no other may use.  It is created if " \
-         "it does not exist.  Its disk must really write at an fsync."},       \
+     .help = "This member's data directory.  It is required in a "             \
+             "[kv] section unless `postgres` is set.  The directory "          \
+             "is created if it does not exist, and must not be "               \
+             "shared with another member.  It must be on a disk that "         \
+             "honours fsync."},                                                \
         {.name = "bootstrap",                                                  \
          HTS_RAFT_SETTING(config, BOOL, bootstrap),                            \
          .option = "kv-bootstrap",                                             \
-         .help = "Create a new group with only this member, if the directory " \
-                 "is empty.  The other members start without this, and wait "  \
-                 "for `hardtack raft add`."},                                  \
+         .help = "If the directory is empty, create a new Raft group "         \
+                 "with this node as its only member.  Start the other "        \
+                 "members without this setting; they wait until you add "      \
+                 "them with `hardtack raft add`."},                            \
         {.name = "secret_file",                                                \
          HTS_RAFT_SETTING(config, TEXT, secret_file),                          \
          .value = "FILE",                                                      \
          .example = "/etc/hardtack/kv-secret",                                 \
          .option = "kv-secret-file",                                           \
-         .help = "The file from which the members of a group that is older "   \
-                 "than release 0.1.0 derive their secret.  Make one with "     \
-                 "`hardtack cookie -o FILE`, and give the same one to all "    \
-                 "members and to no other node.  It is needed for one start, " \
-                 "and has no effect on other groups."},                        \
+         .help = "Needed only to upgrade a store created before release "      \
+                 "0.1.0.  Its members derive their shared secret from "        \
+                 "this file.  Create the file with `hardtack cookie -o "       \
+                 "FILE`, and give a copy to every member but to no other "     \
+                 "node.  The setting is needed for only one start, and "       \
+                 "has no effect on newer stores."},                            \
         {.name = "heartbeat",                                                  \
          HTS_RAFT_SETTING(config, MS, heartbeat_ms),                           \
          .standard = 100,                                                      \
-         .help = "The time between two messages of the leader."},              \
+         .help = "The interval between the leader's heartbeats."},             \
         {.name = "election",                                                   \
          HTS_RAFT_SETTING(config, MS, election_ms),                            \
          .standard = 1000,                                                     \
-         .help = "How long a leader may be silent before another one is "      \
-                 "elected.  At least three heartbeats."},                      \
+         .help = "How long the leader may be silent before a new one is "      \
+                 "elected.  It must be at least three times `heartbeat`."},    \
         {.name = "segment_bytes",                                              \
          HTS_RAFT_SETTING(config, BYTES, segment_bytes),                       \
-         .otherwise = "16MiB, or a 48th of the directory's file system if "    \
-                      "that is less",                                          \
+         .otherwise = "16MiB, or 1/48 of the directory's file system if that " \
+                      "is less",                                               \
          .example = "16MiB",                                                   \
          .min = 64u << 10,                                                     \
          .max = 1u << 30,                                                      \
-         .help = "The size of the log's files."},                              \
+         .help = "The size of each file of the Raft log."},                    \
         {.name = "snapshot_entries",                                           \
          HTS_RAFT_SETTING(config, COUNT, snapshot_after_entries),              \
          .otherwise =                                                          \
              "100000, or more until the log is as large as the last snapshot", \
          .example = "100000",                                                  \
-         .help = "Take a snapshot after this number of log entries."},         \
+         .help = "Take a snapshot when the log has grown by this many "        \
+                 "entries."},                                                  \
         {.name = "snapshot_bytes",                                             \
          HTS_RAFT_SETTING(config, BYTES, snapshot_after_bytes),                \
-         .otherwise = "64MiB, or a 16th of the memory or of the directory's "  \
-                      "file system if that is less; more until the log is as " \
-                      "large as the last snapshot",                            \
+         .otherwise = "the smallest of 64MiB, 1/16 of the memory and 1/16 of " \
+                      "the directory's file system, or more until the log is " \
+                      "as large as the last snapshot",                         \
          .example = "64MiB",                                                   \
-         .help = "Take a snapshot after this much log."},                      \
+         .help = "Take a snapshot when the log has grown by this many "        \
+                 "bytes."},                                                    \
     {                                                                          \
         .name = "trailing_entries",                                            \
         HTS_RAFT_SETTING(config, COUNT, trailing_entries), .standard = 10000,  \
-        .help = "How many log entries before a snapshot are kept, for slow "   \
-                "members."                                                     \
+        .help = "The maximum number of log entries to keep from before "       \
+                "a snapshot, so that slow members can catch up."               \
     }
 
 #endif /* HTS_RAFT_SETTINGS_H */
