@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for Prometheus on what /metrics of the gateway shows.  The description of
-# each says what to do.  docs/operations.md#alerts explains how to install them.
+# Prometheus alerting rules for the metrics that the gateway serves at /metrics.  Each alert's
+# description says what to do.  See docs/operations.md#alerts for how to install the rules.
 groups:
   - name: hardtack
     rules:
@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connection to {{ $labels.peer }}"
           description: "`hardtack nodes` there says why; see docs/troubleshooting.md#when-nodes-do-not-connect. If the peer is gone for good, remove its [peer] section and reload, or run `hardtack disconnect`."
-      # If your certificates last less than a month, shorten the time.
+      # If your certificates are valid for less than a month, lower the 14-day threshold.
       - alert: HardtackCertificateExpires
         expr: hardtack_certificate_expiry_time_seconds - time() < 14 * 86400
         labels: {severity: warning}
@@ -46,7 +46,7 @@ groups:
         annotations:
           summary: "the store on {{ $labels.instance }} knows no leader: nothing can be written"
           description: "Run `hardtack raft status` on each member, and start those that do not run. A member that raises this alert alone is cut off from the others. If members cannot be started, see docs/store-operations.md#a-lost-majority."
-      # Only the leader has this metric.  Without its labels, the alert outlasts an election.
+      # Only the leader exports this metric.  Dropping the leader's labels keeps the alert active when a new leader is elected.
       - alert: HardtackStoreMemberMissing
         expr: min without (instance, pod) (hardtack_store_member_up) == 0
         for: 5m
@@ -108,14 +108,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has another storage than the entities {{ $labels.type }} are in"
           description: "It takes no shards. HT-ENTITY-HOST in its log names both storages. Correct its connection string, or see docs/entities.md#storages to change the storage."
-      # After a restart or a move, the new host may need an hour to come across the post.
+      # The window is 65 minutes because, after a restart or a shard move, the new host may take an hour to find a stuck post.
       - alert: HardtackEntityPostsStuck
         expr: max without (instance) (max_over_time(hardtack_entity_posts_stuck[65m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
           description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors. Repair the cause, or cancel the post; see docs/data.md#a-post-that-fails. The alert ends 65 minutes later."
-      # The second term finds a supervisor that has given up before the first scrape.  The restarts of an upgrade end too soon to count.
+      # The second term catches a supervisor that gave up before the first scrape.
+      # The restarts caused by an upgrade are over too quickly to trigger the alert.
       - alert: HardtackSupervisorInTrouble
         expr: increase(hardtack_supervisors_given_up_total[1h]) > 0 or (hardtack_supervisors_given_up_total > 0 unless hardtack_supervisors_given_up_total offset 1h) or increase(hardtack_supervisor_restarts_total[3m]) > 0 or hardtack_children_waiting > 0 or hardtack_children_held_back > 0
         for: 5m

@@ -1,32 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three nodes with a store and a dashboard; see docs/containers.md.  It needs Compose 2.23.1 or later.
+# Three nodes with a store and a dashboard; see docs/containers.md.  Requires Compose 2.23.1 or later.
 name: hardtack
 
 x-node: &node
   image: hardtack
-  pull_policy: never  # The service `secrets` builds the image.
+  pull_policy: never  # The `secrets` service builds the image.
   depends_on:
     secrets:
       condition: service_completed_successfully
   restart: unless-stopped
-  stop_grace_period: 40s  # This is more than `drain`.
+  stop_grace_period: 40s  # Keep this longer than the node's `drain` setting.
   healthcheck:
     test: [CMD, hardtack, status, --check]
     interval: 5s
     start_period: 5m
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  mem_limit: 512m  # A node fits its store to this limit.
+  mem_limit: 512m  # The store's default size limit is derived from this.
   configs:
     - source: hardtack
       target: /etc/hardtack/hardtack.conf
   networks:
     default:
-      aliases: [hardtack]  # This name stands for the addresses of all nodes.
+      aliases: [hardtack]  # This name resolves to the addresses of all nodes.
 
 services:
-  # At the first start, this service makes the cookie and the key for login tokens.  It mounts
-  # their volume on the home of the image's user, so that the new volume belongs to that user.
+  # On its first run, this service creates the cookie and the key for login tokens.  It mounts their
+  # volume at the home directory of the image's user, so that the new volume is owned by that user.
   secrets:
     build: ..
     image: hardtack
@@ -81,7 +81,7 @@ configs:
       directory = /var/lib/hardtack/kv
       members = node@hardtack-0, node@hardtack-1, node@hardtack-2
 
-      # A browser is not on the container's own machine, so the dashboard needs a token.
+      # Your browser connects from outside the container, so the dashboard needs a token.
       [gateway]
       port = 8080
       resume_bytes_total = 32MiB

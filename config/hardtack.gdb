@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# Adds the command `hardtack-waiting` to gdb.  It prints the backtraces of the
-# actors that wait, which run on stacks that no thread is on.  It changes nothing
-# in the process, and also works on a core file.  It needs Hardtack's debug
-# information, and x86-64 or arm64.
+# Adds the `hardtack-waiting` command to gdb, which prints a backtrace for each
+# waiting actor.  These actors are suspended on separate stacks, so they do not
+# appear in any thread's backtrace.  The command does not modify the process, and
+# also works on a core file.  It needs Hardtack's debug information, and supports
+# only x86-64 and arm64.
 python
 import gdb
 import gdb.unwinder
 
-# What hti_stack_switch() of base/os/stack.c leaves on a stack, word by word.
+# The registers that hti_stack_switch() in base/os/stack.c saves on a suspended
+# stack, with one entry for each word.
 SAVED = {
     "i386:x86-64": "r12 r13 r14 r15 rbx rbp pc".split(),
     "aarch64": ["x%d" % n for n in range(19, 30)] + ["pc"] + [None] * 8,

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three nodes with a store on their volumes; see docs/containers.md.  First push the
-# image to your registry, name it below, and make the cookie:
+# Three nodes that keep a store on their volumes; see docs/containers.md.  First push the
+# image to your registry, put its name in `image` below, and create the cookie:
 #
 #   kubectl create secret generic hardtack --from-literal=cookie="$(hardtack cookie)"
 apiVersion: v1
@@ -8,15 +8,15 @@ kind: Service
 metadata:
   name: hardtack
 spec:
-  clusterIP: None  # the name stands for the addresses of all pods
-  publishNotReadyAddresses: true  # also of those that are just starting
+  clusterIP: None  # The name resolves to the addresses of all pods,
+  publishNotReadyAddresses: true  # including pods that are still starting.
   selector:
     app: hardtack
   ports:
     - name: hardtack
       port: 4697
 ---
-# Clients use this Service, which leads only to pods that are ready.
+# Clients use this Service, which routes only to pods that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -37,7 +37,7 @@ data:
     [node]
     name = node
     port = 4697
-    # The service knows all nodes.
+    # Not needed, because the `hardtack` Service already lists every node.
     transitive = no
 
     [security]
@@ -46,7 +46,7 @@ data:
     [peer all]
     address = hardtack:4697
 
-    # The container's arguments below set `names` and `token_key_file`.
+    # `names` and `token_key_file` are set by the container's arguments below.
     [gateway]
     port = 8080
     resume_bytes_total = 32MiB
@@ -55,16 +55,17 @@ data:
     claim = role=metrics
     targets = hardtack.metrics
 
-    # These pods create the store, and replace a member that has lost its volume.
-    # Further replicas use the store, and keep no copy of it.
+    # The pods in `members` create the store, and replace any member that loses its volume.
+    # Any additional replicas use the store but keep no copy of it.
     [kv]
     directory = /var/lib/hardtack/kv
     members = node@hardtack-0, node@hardtack-1, node@hardtack-2
     bytes = 256MiB
 
-    # Your code, so that its crash does not end the pod; see docs/subprocesses.md.  At
-    # the container's limit, Kubernetes may kill all its processes.  So the limit
-    # below holds twice this memory, for an upgrade.
+    # Run your code in a subprocess, so that a crash does not take down the pod; see
+    # docs/subprocesses.md.  If the container reaches its memory limit, Kubernetes may
+    # kill all of its processes.  That limit therefore allows for twice the `memory` set
+    # here, because the old and new subprocess overlap during an upgrade.
     #[subprocess shop]
     #plugin = /usr/lib/shop/shop.so
     #memory = 128MiB
@@ -76,8 +77,8 @@ metadata:
 spec:
   serviceName: hardtack
   replicas: 3
-  minReadySeconds: 35  # A cached DNS answer may lack a new pod for 30 s.
-  podManagementPolicy: Parallel  # No pod of a new store is ready before all three run.
+  minReadySeconds: 35  # A new pod may be missing from cached DNS answers for 30 s.
+  podManagementPolicy: Parallel  # With a new store, no pod is ready until all three are running.
   selector:
     matchLabels:
       app: hardtack
@@ -86,7 +87,7 @@ spec:
       labels:
         app: hardtack
     spec:
-      terminationGracePeriodSeconds: 40  # more than `drain`
+      terminationGracePeriodSeconds: 40  # Keep this longer than the node's `drain` setting.
       automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
@@ -97,7 +98,7 @@ spec:
                 labelSelector:
                   matchLabels:
                     app: hardtack
-      # This and the container's context meet the Pod Security level "restricted".
+      # Together with the container's securityContext, this meets the "restricted" Pod Security level.
       securityContext:
         runAsNonRoot: true
         runAsUser: 4697
@@ -109,7 +110,7 @@ spec:
       containers:
         - name: hardtack
           image: hardtack:0.12.0
-          # Add the host names of your Ingress to `names`.  The key for tokens is optional.
+          # Add the host names of your Ingress to `names`.  The token key is optional.
           command: [sh, -ec]
           args:
             - |
@@ -123,9 +124,10 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          # A node fits its threads to a CPU limit.  The memory holds 272 MiB for the store
-          # with its reserve, 288 for its log, history and snapshots, 256 for the subprocess,
-          # 32 for the gateway's sessions, and 176 for the rest of the node.
+          # A node chooses its number of threads from the CPU limit.  The memory limit allows
+          # 272 MiB for the store and its reserve, 288 MiB for the store's log, history and
+          # snapshots, 256 MiB for the subprocess, 32 MiB for the gateway's sessions, and
+          # 176 MiB for the rest of the node.
           resources:
             requests:
               cpu: 500m
@@ -146,7 +148,7 @@ spec:
           ports:
             - containerPort: 4697
             - containerPort: 8080
-          # A member may need minutes to read a large store, and must not be killed meanwhile.
+          # A member may need minutes to load a large store, and must not be killed while it does.
           startupProbe:
             httpGet:
               path: /healthz
@@ -157,8 +159,8 @@ spec:
             httpGet:
               path: /readyz?strict
               port: 8080
-            # Evictions ignore minReadySeconds, and so do older releases of Kubernetes in a
-            # rollout of a Parallel StatefulSet.  Both wait for this delay.
+            # Evictions ignore minReadySeconds, as do rollouts of a Parallel StatefulSet in older
+            # Kubernetes releases.  Both respect this delay, so the 35 s are repeated here.
             initialDelaySeconds: 35
           livenessProbe:
             httpGet:
@@ -199,7 +201,7 @@ spec:
           requests:
             storage: 2Gi
 ---
-# Maintenance stops one pod at a time, so that the store keeps its majority.
+# Let maintenance evict only one pod at a time, so that the store keeps its majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
