@@ -4,7 +4,8 @@
 
 static const ht_metric table[] = {
     {"hardtack_call_duration_seconds",
-     "From a call of the program to its answer or error, without streams.",
+     "Time from when the program makes a call until it gets a reply or an "
+     "error.  Excludes streams.",
      HT_HISTOGRAM_SECONDS, 0, NULL},
 };
 

@@ -305,8 +305,7 @@ uint64_t hti_shed_of(ht_node *node, uint64_t pid)
 
 static const ht_metric table[] = {
     {"hardtack_calls_shed_total",
-     "Calls that an overloaded actor has refused, because they had waited too "
-     "long.",
+     "Calls that an overloaded actor refused because they had waited too long.",
      HT_COUNTER, offsetof(struct hti_shed_counter, count), NULL},
 };
 

@@ -96,13 +96,13 @@ static const ht_metric table[] = {
      "Restarts of children that had ended or had failed to start.", HT_COUNTER,
      AT(restarts)},
     {"hardtack_supervisors_given_up_total",
-     "Supervisors that have ended because of too many restarts.", HT_COUNTER,
-     AT(given_up)},
+     "Supervisors that gave up and ended because of too many restarts.",
+     HT_COUNTER, AT(given_up)},
     {"hardtack_children_waiting",
-     "Children of supervisors that wait for a node that can start them.",
+     "Supervised children that are waiting for a node that can start them.",
      HT_GAUGE, AT(children[HTI_CHILD_WAITS])},
     {"hardtack_children_held_back",
-     "Children of supervisors that are held back, because they may have "
+     "Supervised children whose restart is delayed because they may have "
      "crashed their nodes.",
      HT_GAUGE, AT(children[HTI_CHILD_HELD])},
 };

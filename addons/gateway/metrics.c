@@ -18,7 +18,7 @@
 #define DURATION(transport)                                                    \
     {                                                                          \
         "hardtack_gateway_request_duration_seconds",                           \
-            "How long the calls and casts of clients took, without streams.",  \
+            "Duration of calls and casts from clients.  Excludes streams.",    \
             HT_HISTOGRAM_SECONDS, offsetof(struct gw_loop, transport##_us),    \
             "transport=\"" #transport "\""                                     \
     }
@@ -28,7 +28,8 @@ static const ht_metric table[] = {
     GW_COUNTER_LIST(COUNTER) GW_GAUGE_LIST(GAUGE)};
 
 static const ht_metric info_table[] = {
-    {"hardtack_gateway_info", "The gateway; always 1.", HT_FLAG, 0, NULL},
+    {"hardtack_gateway_info", "Always 1.  The label gives the gateway's port.",
+     HT_FLAG, 0, NULL},
 };
 
 static void read_info(ht_metric_rows *rows, void *arg)
@@ -43,7 +44,7 @@ static void read_info(ht_metric_rows *rows, void *arg)
 
 static const ht_metric certificate_table[] = {
     {"hardtack_certificate_expiry_time_seconds",
-     "When the certificate in use expires, since 1970.", HT_SECONDS, 0,
+     "Unix time at which the certificate in use expires.", HT_SECONDS, 0,
      "of=\"gateway\""},
 };
 

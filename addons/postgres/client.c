@@ -21,17 +21,17 @@ static const ht_metric metrics[] = {
     {"hardtack_postgres_requests_total", "Requests sent to PostgreSQL.",
      HT_COUNTER, AT(requests), NULL},
     {"hardtack_postgres_statements_total",
-     "Statements, each for a batch of requests.", HT_COUNTER, AT(batches),
-     NULL},
+     "Statements sent, each of which carries a batch of requests.", HT_COUNTER,
+     AT(batches), NULL},
     {"hardtack_postgres_alone_total",
-     "Requests that ran alone, because they or their batch had failed.",
+     "Requests that were run on their own because they or their batch had "
+     "failed.",
      HT_COUNTER, AT(alone), NULL},
-    {"hardtack_postgres_failures_total",
-     "Statements and connections that have failed.", HT_COUNTER, AT(failures),
-     NULL},
+    {"hardtack_postgres_failures_total", "Failed statements and connections.",
+     HT_COUNTER, AT(failures), NULL},
     {"hardtack_postgres_refused_total",
-     "Requests refused because too many waited.", HT_COUNTER, AT(refused),
-     NULL},
+     "Requests refused because too many were already waiting.", HT_COUNTER,
+     AT(refused), NULL},
 };
 
 /* ---- the actor ----------------------------------------------------------- */

@@ -104,15 +104,15 @@ uint64_t hti_cast_counts_close(const struct hti_link *link)
 
 static const ht_metric table[] = {
     {"hardtack_remote_casts_accepted_total",
-     "Casts that were accepted for actors on other nodes.", AT(accepted)},
+     "Casts accepted for delivery to actors on other nodes.", AT(accepted)},
     {"hardtack_remote_casts_handled_total",
-     "Accepted casts that their actors have handled.", AT(handled)},
+     "Accepted remote casts that their receivers handled.", AT(handled)},
     {"hardtack_remote_casts_ended_total",
-     "Accepted casts whose actor had ended, or was not to be reached.",
+     "Accepted remote casts whose receiver had ended or could not be reached.",
      AT(ended)},
     {"hardtack_remote_casts_lost_total",
-     "Accepted casts that a full mailbox has dropped, or that were not "
-     "confirmed when their link went down.",
+     "Accepted remote casts that were dropped by a full mailbox, or were still "
+     "unconfirmed when their link went down.",
      AT(lost)},
 };
 

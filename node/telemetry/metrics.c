@@ -24,13 +24,14 @@ struct process {
 /* These metrics have the standard names and meanings used by all Prometheus
  * client libraries. */
 static const ht_metric process_table[] = {
-    {"process_cpu_seconds_total", "User and system time.", HT_SECONDS_TOTAL,
+    {"process_cpu_seconds_total",
+     "User and system CPU time used by the process.", HT_SECONDS_TOTAL,
      AT(process, cpu_us)},
-    {"process_resident_memory_bytes", "Resident memory.", HT_GAUGE,
-     AT(process, resident_bytes)},
-    {"process_open_fds", "Open descriptors.", HT_GAUGE,
+    {"process_resident_memory_bytes", "Resident memory of the process.",
+     HT_GAUGE, AT(process, resident_bytes)},
+    {"process_open_fds", "Open file descriptors.", HT_GAUGE,
      AT(process, open_files)},
-    {"process_max_fds", "Descriptors that may be open.", HT_GAUGE,
+    {"process_max_fds", "Maximum number of open file descriptors.", HT_GAUGE,
      AT(process, files_max)},
 };
 
@@ -71,24 +72,30 @@ struct memory_row {
 };
 
 static const ht_metric memory_table[] = {
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, runtime.actors), "kind=\"actors\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, runtime.mailboxes),
-     "kind=\"mailboxes\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, runtime.calls), "kind=\"calls\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, runtime.timers), "kind=\"timers\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, runtime.stacks), "kind=\"stacks\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, runtime.directory),
-     "kind=\"directory\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, links), "kind=\"links\""},
-    {"hardtack_memory_bytes", "Memory by kind, estimated from counts.",
-     HT_GAUGE, offsetof(struct memory_row, spare), "kind=\"spare\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, runtime.actors), "kind=\"actors\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, runtime.mailboxes), "kind=\"mailboxes\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, runtime.calls), "kind=\"calls\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, runtime.timers), "kind=\"timers\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, runtime.stacks), "kind=\"stacks\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, runtime.directory), "kind=\"directory\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, links), "kind=\"links\""},
+    {"hardtack_memory_bytes",
+     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+     offsetof(struct memory_row, spare), "kind=\"spare\""},
 };
 
 static void read_memory(ht_metric_rows *rows, void *arg)
@@ -109,17 +116,21 @@ struct node_row {
 
 static const ht_metric node_table[] = {
     {"hardtack_node_start_time_seconds",
-     "When the node started, since 1970: its incarnation.", HT_SECONDS,
-     AT(node_row, started_us)},
-    {"hardtack_node_ready", "Whether the node is ready, as /readyz says.",
-     HT_FLAG, AT(node_row, ready)},
-    {"hardtack_strangers", "Connections of nodes that have proved nothing yet.",
-     HT_GAUGE, AT(node_row, unauthenticated.waiting)},
-    {"hardtack_strangers_evicted_total", "Handshakes aborted for newer ones.",
-     HT_COUNTER, AT(node_row, unauthenticated.evicted)},
+     "Unix time at which the node started, which also identifies its "
+     "incarnation.",
+     HT_SECONDS, AT(node_row, started_us)},
+    {"hardtack_node_ready",
+     "Whether the node is ready, as reported by /readyz.", HT_FLAG,
+     AT(node_row, ready)},
+    {"hardtack_strangers",
+     "Connections from nodes that have not authenticated yet.", HT_GAUGE,
+     AT(node_row, unauthenticated.waiting)},
+    {"hardtack_strangers_evicted_total",
+     "Handshakes aborted to make room for newer ones.", HT_COUNTER,
+     AT(node_row, unauthenticated.evicted)},
     {"hardtack_strangers_suspect_total",
-     "Connections from an address that had failed too often.", HT_COUNTER,
-     AT(node_row, unauthenticated.suspect)},
+     "Connections from addresses that had failed to authenticate too often.",
+     HT_COUNTER, AT(node_row, unauthenticated.suspect)},
 };
 
 static void read_node(ht_metric_rows *rows, void *arg)
@@ -134,7 +145,9 @@ static void read_node(ht_metric_rows *rows, void *arg)
 }
 
 static const ht_metric name_table[] = {
-    {"hardtack_node_info", "The node; always 1.", HT_FLAG, 0, NULL},
+    {"hardtack_node_info",
+     "Always 1.  The labels give the node's name and version.", HT_FLAG, 0,
+     NULL},
 };
 
 static void read_name(ht_metric_rows *rows, void *arg)
@@ -148,7 +161,7 @@ static void read_name(ht_metric_rows *rows, void *arg)
 
 static const ht_metric certificate_table[] = {
     {"hardtack_certificate_expiry_time_seconds",
-     "When the certificate in use expires, since 1970.", HT_SECONDS, 0,
+     "Unix time at which the certificate in use expires.", HT_SECONDS, 0,
      "of=\"node\""},
 };
 

@@ -44,56 +44,64 @@
     X(GW_GRPC_REQUESTS, "grpc_requests_total", NULL, "gRPC requests handled.") \
     X(GW_HTTP_REQUESTS, "http_requests_total", NULL, "HTTP requests handled.") \
     X(GW_MESSAGES_IN, "messages_received_total", NULL,                         \
-      "WebSocket messages from clients.")                                      \
+      "WebSocket messages received from clients.")                             \
     X(GW_MESSAGES_OUT, "messages_sent_total", NULL,                            \
       "Numbered messages written to clients.")                                 \
-    X(GW_BYTES_IN, "received_bytes_total", NULL, "Bytes from clients.")        \
-    X(GW_BYTES_OUT, "sent_bytes_total", NULL, "Bytes to clients.")             \
+    X(GW_BYTES_IN, "received_bytes_total", NULL,                               \
+      "Bytes received from clients.")                                          \
+    X(GW_BYTES_OUT, "sent_bytes_total", NULL, "Bytes sent to clients.")        \
     X(GW_RATE_LIMITED, "messages_refused_total", "reason=\"rate\"",            \
-      "Messages and requests of clients refused.")                             \
+      "Client messages and requests refused.")                                 \
     X(GW_BAD_MESSAGES, "messages_refused_total", "reason=\"malformed\"",       \
-      "Messages and requests of clients refused.")                             \
+      "Client messages and requests refused.")                                 \
     X(GW_DENIED, "messages_refused_total", "reason=\"denied\"",                \
-      "Messages and requests of clients refused.")                             \
+      "Client messages and requests refused.")                                 \
     X(GW_CALLS_REFUSED, "messages_refused_total", "reason=\"calls\"",          \
-      "Messages and requests of clients refused.")                             \
+      "Client messages and requests refused.")                                 \
     X(GW_SUBSCRIBES_REFUSED, "messages_refused_total",                         \
-      "reason=\"subscriptions\"", "Messages and requests of clients refused.") \
+      "reason=\"subscriptions\"", "Client messages and requests refused.")     \
     X(GW_DUPLICATES, "messages_repeated_total", NULL,                          \
-      "Messages answered from the window, since they had come before.")        \
-    X(GW_CALLS, "calls_total", NULL, "Calls of clients.")                      \
+      "Duplicate messages that were answered from the deduplication window.")  \
+    X(GW_CALLS, "calls_total", NULL, "Calls made by clients.")                 \
     X(GW_CALLS_FAILED, "calls_failed_total", NULL,                             \
-      "Calls that ended in an error.")                                         \
-    X(GW_CASTS, "casts_total", NULL, "Casts of clients.")                      \
+      "Calls made by clients that ended in an error.")                         \
+    X(GW_CASTS, "casts_total", NULL, "Casts sent by clients.")                 \
     X(GW_ASKED, "client_calls_total", NULL,                                    \
-      "Calls of actors that were sent to clients.")                            \
+      "Calls sent from actors to clients.")                                    \
     X(GW_ASKED_FAILED, "client_calls_failed_total", NULL,                      \
-      "Calls to clients that failed, or were given up for newer ones.")        \
-    X(GW_LOGINS, "logins_total", "result=\"ok\"", "Tokens shown by clients.")  \
+      "Calls to clients that failed or were evicted to make room for newer "   \
+      "ones.")                                                                 \
+    X(GW_LOGINS, "logins_total", "result=\"ok\"",                              \
+      "Login tokens presented by clients.")                                    \
     X(GW_LOGINS_FAILED, "logins_total", "result=\"failed\"",                   \
-      "Tokens shown by clients.")                                              \
-    X(GW_SUBSCRIBES, "subscribes_total", NULL, "Subscriptions to groups.")     \
+      "Login tokens presented by clients.")                                    \
+    X(GW_SUBSCRIBES, "subscribes_total", NULL,                                 \
+      "Times that a client subscribed to a group.")                            \
     X(GW_BROADCASTS, "broadcasts_total", NULL,                                 \
-      "Messages to a group, encoded once for all of its clients on a loop.")   \
+      "Group messages broadcast to clients, counted once for each event loop " \
+      "that has subscribers.")                                                 \
     X(GW_RESUMED, "sessions_resumed_total", "result=\"resumed\"",              \
-      "Sessions that clients asked to resume.")                                \
+      "Attempts by clients to resume a session.")                              \
     X(GW_RESUME_REFUSED, "sessions_resumed_total", "result=\"refused\"",       \
-      "Sessions that clients asked to resume.")                                \
+      "Attempts by clients to resume a session.")                              \
     X(GW_SESSIONS_EXPIRED, "sessions_expired_total", NULL,                     \
-      "Sessions whose client did not come back in time.")                      \
+      "Sessions that expired because their client did not reconnect in time.") \
     X(GW_SESSIONS_DROPPED, "sessions_dropped_total", NULL,                     \
-      "Sessions given up before their time, since too many waited.")
+      "Sessions dropped early because too many were waiting for their "        \
+      "clients.")
 
 #define GW_GAUGE_LIST(X)                                                       \
-    X(GW_CONNECTIONS, "connections", NULL, "Connections open now.")            \
-    X(GW_WEBSOCKETS, "websockets", NULL, "WebSockets open now.")               \
+    X(GW_CONNECTIONS, "connections", NULL, "Open connections.")                \
+    X(GW_WEBSOCKETS, "websockets", NULL, "Open WebSockets.")                   \
     X(GW_STREAMS, "event_streams", NULL,                                       \
-      "Streams of server-sent events open now.")                               \
+      "Open streams of server-sent events.")                                   \
     X(GW_DETACHED, "sessions_detached", NULL,                                  \
-      "Sessions that wait for their client to come back.")                     \
-    X(GW_QUEUED_BYTES, "queued_bytes", NULL, "Bytes that wait to be written.") \
+      "Sessions waiting for their client to reconnect.")                       \
+    X(GW_QUEUED_BYTES, "queued_bytes", NULL,                                   \
+      "Bytes waiting to be written to clients.")                               \
     X(GW_KEPT_BYTES, "kept_bytes", NULL,                                       \
-      "Bytes written and kept until their client says that it has them.")
+      "Bytes that were sent and are retained until the client acknowledges "   \
+      "them.")
 
 #define GW_NAME(id, name, labels, help) id,
 enum gw_counter { GW_COUNTER_LIST(GW_NAME) GW_COUNTERS };

@@ -46,14 +46,14 @@ struct hts_kv_slot {
 #define AT(field) offsetof(struct hts_kv_front, field), NULL
 
 static const ht_metric table[] = {
-    {"hardtack_store_requests_waiting", "Requests under way here.", HT_GAUGE,
-     AT(waiting)},
-    {"hardtack_store_forwarded_total", "Requests sent on to the leader.",
+    {"hardtack_store_requests_waiting",
+     "Store requests in progress on this node.", HT_GAUGE, AT(waiting)},
+    {"hardtack_store_forwarded_total", "Requests forwarded to the leader.",
      HT_COUNTER, AT(forwarded)},
     {"hardtack_store_refused_total", HTI_KV_REFUSED_HELP, HT_COUNTER,
      AT(refused)},
     {"hardtack_store_in_use",
-     "Whether this node has settings for the store, or has used it.", HT_FLAG,
+     "Whether this node is configured for the store or has used it.", HT_FLAG,
      AT(in_use)},
 };
 

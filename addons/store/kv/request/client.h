@@ -26,7 +26,8 @@
 #define HTI_KV_NAMES "hardtack.names"
 /* The help text for the metric of refused requests, which both the front and
  * the member report. */
-#define HTI_KV_REFUSED_HELP "Requests refused, at a limit or without a leader."
+#define HTI_KV_REFUSED_HELP                                                    \
+    "Requests refused because a limit was reached or there was no leader."
 
 /* The message that announces a restore.  When a front switches to a store that
  * was restored from a backup, it casts this to its node's entity manager and to
