@@ -43,14 +43,14 @@ static const ht_setting settings[] = {
      .value = "FILE",
      .example = "/usr/lib/hardtack/calculator_plugin.so",
      .required = true,
-     .help = "The shared object."},
+     .help = "The path of the plugin's shared object."},
     {.name = "args",
      .type = HT_SETTING_TEXT,
      .at = offsetof(struct plugin, args),
      HTI_LITERAL,
-     .otherwise = "nothing",
+     .otherwise = "none",
      .example = "anything",
-     .help = "An argument for the plugin's start function."},
+     .help = "The string to pass to the plugin's start function."},
     {HTI_END_OF_OWN_SECTION},
 };
 
@@ -58,7 +58,8 @@ static const ht_section sections[] = {
     {.name = "plugin",
      .settings = settings,
      .size = sizeof(struct plugin),
-     .help = "Actors from shared objects; see hardtack-plugin(7)."},
+     .help = "A plugin is a shared object that provides actors; see "
+             "hardtack-plugin(7)."},
     {.name = NULL},
 };
 
