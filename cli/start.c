@@ -185,66 +185,66 @@ static const ht_setting options[] = {
      .option = "c",
      CLI_OPTION(TEXT, start, file),
      .value = "FILE",
-     .help = "Configuration file (see hardtack.conf(5))."},
+     .help = "The configuration file to read (see hardtack.conf(5))."},
     {.name = "no-config",
      CLI_OPTION(BOOL, start, no_file),
-     .help = "Read no configuration file."},
+     .help = "Do not read a configuration file."},
     {.name = "check",
      CLI_OPTION(BOOL, start, only_check),
-     .help = "Check the settings and the files that they name, and exit.  No "
-             "port, store or database is opened."},
+     .help = "Check the settings and the files that they refer to, and then "
+             "exit.  This does not open any port, store or database."},
     {.name = "strict",
      CLI_OPTION(BOOL, start, strict),
-     .help = "With --check: fail after a warning too, such as that a setting "
-             "has no effect."},
+     .help = "With --check: also fail on a warning, for example about a "
+             "setting that has no effect."},
     {.name = "connect",
      CLI_OPTION(LIST, start, connect),
      .value = "ADDRESS",
-     .help = "A peer to connect to, as address of [peer] (repeat for "
-             "more)."},
+     .help = "Connect to this peer, like the `address` setting in a [peer] "
+             "section (may be repeated)."},
     {.name = "load",
      CLI_OPTION(LIST, start, load),
      .value = "PATH[:ARGS]",
-     .help = "Actors from a shared object (repeat for more)."},
+     .help = "Load actors from this shared object (may be repeated)."},
     {.name = "isolate",
      CLI_OPTION(BOOL, start, isolate),
-     .help = "Run each plugin in a subprocess, named after its file, so that "
-             "its crash does not end the node."},
+     .help = "Run each plugin in a subprocess named after its file, so that a "
+             "crash in the plugin does not end the node."},
     {.name = "watch",
      CLI_OPTION(BOOL, start, watch),
-     .help = "As --isolate, and upgrade each subprocess whenever its file "
-             "changes."},
+     .help = "Like --isolate, but also upgrade each subprocess whenever its "
+             "file changes."},
     {.name = "watchdog",
      CLI_OPTION(TEXT, start, watchdog),
      .value = "TIME",
-     .help = "With --isolate: the longest time that one callback may run, or "
-             "off."},
+     .help = "With --isolate: the longest that a single callback may run, or "
+             "`off`."},
     {.name = "memory",
      CLI_OPTION(TEXT, start, memory),
      .value = "SIZE",
-     .help = "With --isolate: the limit of each subprocess's resident memory."},
+     .help = "With --isolate: the limit on each subprocess's resident memory."},
     {.name = "probation",
      CLI_OPTION(TEXT, start, probation),
      .value = "TIME",
-     .help = "With --isolate: how long after an upgrade a crash causes a "
-             "rollback, or off."},
+     .help = "With --isolate: the period after an upgrade in which a crash "
+             "causes a rollback, or `off`."},
     {.name = NULL}};
 
 const struct command start_commands[] = {
     {.name = "start",
-     .help =
-         "Run a node, until SIGTERM.  SIGTERM and SIGINT drain the node; a "
-         "second one ends it at once.  SIGHUP reads cookies, certificates, "
-         "rights, log settings, peers and subprocesses again.  A mistake in "
-         "the file is "
-         "logged, and changes nothing."
-         "\vThe log goes to standard error.  The node is ready when it logs "
-         "HT-NODE-READY.\n\n"
-         "Without --config, the first of these that exists is read: "
-         "$HARDTACK_CONFIG, $XDG_CONFIG_HOME/hardtack/hardtack.conf (or "
-         "below ~/.config), " SYSTEM_CONFIG
-         ".  Options override the file.  Most settings are "
-         "options, too.",
+     .help = "Run a node until it receives SIGTERM.  SIGTERM or SIGINT drains "
+             "the node, and a second such signal ends it immediately.  SIGHUP "
+             "reloads the cookies, certificates, access rules, log settings, "
+             "peers and subprocesses.  If the reloaded file contains a "
+             "mistake, the node logs it and changes nothing."
+             "\vThe log goes to standard error.  The node is ready when it "
+             "logs HT-NODE-READY.\n\n"
+             "Without --config, the node reads the file named by "
+             "$HARDTACK_CONFIG.  If that is not set, it reads the first of "
+             "these files that exists: $XDG_CONFIG_HOME/hardtack/hardtack.conf "
+             "(by default under ~/.config), then " SYSTEM_CONFIG
+             ".  Options override the file.  The settings that "
+             "hardtack.conf(5) marks with an option can be given here too.",
      .run = run,
      .check = check,
      .in = &given,

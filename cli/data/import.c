@@ -48,16 +48,16 @@ struct importing {
 const ht_setting data_import_options[] = {
     {.name = "replace",
      CLI_OPTION(BOOL, data_given, replace),
-     .help = "Overwrite the entities that have other data."},
+     .help = "Overwrite existing entities whose data differs."},
     {.name = "raw",
      CLI_OPTION(BOOL, data_given, raw),
-     .help = "Accept only a raw export.  Without this option, the first line "
-             "decides."},
+     .help = "Accept only a raw export.  Without this option, the format is "
+             "detected from the first line."},
     {.name = "literal",
      CLI_OPTION(BOOL, data_given, literal),
-     .help = "Read [] as an empty list and null as None.  Without this "
-             "option, they give a Python attribute its default, as in an "
-             "export."},
+     .help = "Read [] as an empty list and null as None.  Without this option, "
+             "both set a Python attribute to its default, which is what they "
+             "mean in an export."},
     {.name = NULL}};
 
 /* Writes the entities that precede the current line, and then reports that line

@@ -6,9 +6,8 @@
 const ht_setting data_resume_options[] = {
     {.name = "force",
      CLI_OPTION(BOOL, data_given, force),
-     .help =
-         "Resume although an import is unfinished or missing.  The entities "
-         "that it lacks lose their data."},
+     .help = "Resume even if an import is unfinished or missing.  Entities "
+             "that have not been imported lose their data."},
     {.name = NULL}};
 
 /* Polls until the node reports the entity type as paused or resumed, according

@@ -215,6 +215,6 @@ int posts_cancel(void *given)
 const ht_setting posts_options[] = {
     {.name = "failing",
      CLI_OPTION(BOOL, posts_given, failing),
-     .help = "List only the posts whose last try has failed, or that are set "
-             "aside."},
+     .help = "List only the posts whose last attempt failed, or that have been "
+             "set aside."},
     {.name = NULL}};

@@ -78,8 +78,7 @@ int data_rewrite(void *given)
 const ht_setting data_purge_options[] = {
     {.name = "empty",
      CLI_OPTION(BOOL, data_given, empty),
-     .help = "Also delete the empty records that are not marked as forgotten, "
-             "such as those of release 0.6.0 and earlier."},
+     .help = "Also delete empty records that are not marked as forgotten."},
     {.name = NULL}};
 
 /* Queues the empty records in a page for purging.  The other records are not

@@ -305,23 +305,24 @@ static int run_actors(void *arg)
 static const ht_setting options[] = {
     {.name = "tree",
      CLI_OPTION(BOOL, actors, tree),
-     .help = "Show each actor below its supervisor, or below the actor that "
-             "has spawned it with a link."},
+     .help = "Show each actor under its supervisor, or under the actor that "
+             "spawned it with a link."},
     {.name = "match",
      CLI_OPTION(TEXT, actors, match),
      .value = "PATTERN",
-     .help = "Only the actors whose name, label or child id fits this shell "
-             "pattern: 'session*'.  With --tree, also their ancestors."},
+     .help = "List only the actors whose name, label or child id matches this "
+             "shell pattern, such as 'session*'.  With --tree, their ancestors "
+             "are listed too."},
     {.name = "refused",
      CLI_OPTION(BOOL, actors, refused),
-     .help = "Only the senders whose casts were refused because a mailbox or "
-             "a link was full, with their last such cast."},
+     .help = "List only the senders that have had a cast refused because a "
+             "mailbox or a link was full, and show the last such cast."},
     {.name = NULL}};
 
 const struct command actors_commands[] = {
     {.name = "actors",
-     .help = "List the actors of a node, and what they wait for."
-             "\vA text in parentheses is an actor's label.",
+     .help = "List a node's actors, and what they are waiting for."
+             "\vText in parentheses is an actor's label.",
      .run = run_actors,
      .in = &given,
      .timeout_ms = 5000,

@@ -178,17 +178,19 @@ static int check_stop(void *arg)
     }
 
 static const ht_setting inspect_options[] = {
-    WAIT_OPTION("How long to wait for a running handler."), {.name = NULL}};
+    WAIT_OPTION("How long to wait for a running handler to return."),
+    {.name = NULL}};
 static const ht_setting stop_options[] = {
     {.name = "reason",
      CLI_OPTION(TEXT, inspect, reason),
      .value = "TEXT",
-     .help = "What the actor's monitors and links are told."},
+     .help = "The exit reason to report to the actor's monitors and links."},
     {.name = "kill",
      CLI_OPTION(BOOL, inspect, kill),
-     .help = "Kill the actor, as ht_kill() does.  That interrupts a call for "
-             "which it waits, and ends linked actors that do not trap exits."},
-    WAIT_OPTION("How long to wait for the actor's end."),
+     .help =
+         "Kill the actor, as ht_kill() does.  This interrupts any call that it "
+         "is waiting for, and ends linked actors that do not trap exits."},
+    WAIT_OPTION("How long to wait for the actor to end."),
     {.name = NULL}};
 
 #define ONE_ACTOR                                                              \
@@ -197,21 +199,21 @@ static const ht_setting stop_options[] = {
 
 const struct command inspect_commands[] = {
     {.name = "inspect",
-     .help = "Show an actor's state, mailbox, links, monitors, groups and "
-             "timers."
-             "\vThe request overtakes the mailbox, and also reaches an actor "
-             "that waits.  If a handler hangs, the output has only what can "
-             "be read from outside.  The state is what the actor's callback "
-             "show writes.\n\n" SUBJECT_HELP,
+     .help =
+         "Show an actor's state, mailbox, links, monitors, groups and timers."
+         "\vThe request bypasses the mailbox, and works even while the actor "
+         "is waiting.  If a handler hangs, the output is limited to what can "
+         "be read from outside the actor.  The state is the text written by "
+         "the actor's `show` callback.\n\n" SUBJECT_HELP,
      .run = run_inspect,
      ONE_ACTOR,
      .options = inspect_options},
     {.name = "stop",
-     .help = "Stop an actor, when its running handler has returned."
+     .help = "Stop an actor once its current handler has returned."
              "\vThe messages in its mailbox are not handled, and its "
-             "supervisor may restart it.  If it has not ended in time, the "
-             "exit status is 1, and the request stays pending.  To stop a "
-             "node, send it SIGTERM.\n\n" SUBJECT_HELP,
+             "supervisor may restart it.  If the actor does not end in time, "
+             "the command exits with status 1, and the request stays pending.  "
+             "To stop a whole node, send it SIGTERM instead.\n\n" SUBJECT_HELP,
      .run = run_stop,
      .check = check_stop,
      ONE_ACTOR,

@@ -22,9 +22,10 @@ struct subject {
 
 /* The help text for the TARGET argument, which subject_find() parses. */
 #define SUBJECT_HELP                                                           \
-    "TARGET is as for `hardtack call`, or a label that only one actor has.  "  \
-    "An entity must be awake.  Only administrators may use the command, it "   \
-    "is logged, and it refuses system actors."
+    "TARGET is a target as described for `hardtack call`, or a label that "    \
+    "only one actor has.  If it is an entity, the entity must be awake.  "     \
+    "Only administrators may use this command, and each use is logged.  The "  \
+    "command refuses system actors."
 
 /* Finds the actor that `text` refers to, and fills in *ret_subject.  `text` is
  * either a target, as for `hardtack call`, or an actor's label.  Prints any

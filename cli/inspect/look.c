@@ -414,39 +414,40 @@ static const ht_setting ping_options[] = {{.name = "count",
                                            CLI_OPTION(COUNT, look, count),
                                            .max = 1000000,
                                            .otherwise = "1",
-                                           .help = "How often."},
+                                           .help = "The number of pings."},
                                           {.name = NULL}};
 static const ht_setting status_options[] = {
     {.name = "check",
      CLI_OPTION(BOOL, look, check),
-     .help =
-         "Exit with status 1 unless the node is ready.  If it uses a store, it "
-         "must also reach a leader now and, as a member, have caught up."},
+     .help = "Exit with status 1 unless the node is ready.  A node that uses a "
+             "store must also be able to reach a leader now and, if it is a "
+             "member, must have caught up."},
     {.name = NULL}};
-static const ht_setting groups_options[] = {{.name = "scope",
-                                             CLI_OPTION(TEXT, look, scope),
-                                             .value = "SCOPE",
-                                             .help = "Only this scope."},
-                                            {.name = NULL}};
+static const ht_setting groups_options[] = {
+    {.name = "scope",
+     CLI_OPTION(TEXT, look, scope),
+     .value = "SCOPE",
+     .help = "List only the groups in this scope."},
+    {.name = NULL}};
 static const ht_setting connect_options[] = {
     {.name = "name",
      CLI_OPTION(TEXT, link, name),
      .value = "NAME@HOST",
-     .help = "Refuse a peer of another name."},
+     .help = "Refuse the peer unless it has this name."},
     {.name = "with",
      CLI_OPTION(WORD, link, encryption),
      .words = HTI_ENCRYPTION_WORDS,
      .help = "How to encrypt the link."},
     {.name = "any-peer",
      CLI_OPTION(BOOL, link, any_peer),
-     .help = "The peer may be a ractor_cluster node."},
+     .help = "Allow the peer to be a ractor_cluster node."},
     {.name = "server-name",
      CLI_OPTION(TEXT, link, server_name),
      .value = "NAME",
-     .help = "The name in the peer's certificate."},
+     .help = "The name to expect in the peer's certificate."},
     {.name = "once",
      CLI_OPTION(BOOL, link, once),
-     .help = "Do not connect again when the link is lost."},
+     .help = "Do not reconnect if the link is lost."},
     {.name = NULL}};
 
 #define AT_A_NODE                                                              \
@@ -455,21 +456,22 @@ static const ht_setting connect_options[] = {
 
 const struct command look_commands[] = {
     {.name = "ping",
-     .help = "Measure how fast a node answers.",
+     .help = "Measure how quickly a node replies.",
      .run = run_ping,
      AT_A_NODE,
      .options = ping_options},
     {.name = "status",
-     .help = "Show a node and its metrics.  With --json also those that are 0.",
+     .help = "Show a node's status and metrics.  With --json, the output also "
+             "includes metrics whose value is 0.",
      .run = run_status,
      AT_A_NODE,
      .options = status_options},
     {.name = "nodes",
-     .help = "List the nodes that a node is connected to, or dials.",
+     .help = "List the peers that a node is connected to or is dialling.",
      .run = run_nodes,
      AT_A_NODE},
     {.name = "groups",
-     .help = "List process groups and their members, as a node knows them.",
+     .help = "List the process groups that a node knows, and their members.",
      .run = run_groups,
      .in = &given,
      .timeout_ms = 5000,
@@ -477,9 +479,9 @@ const struct command look_commands[] = {
      .most = 1,
      .options = groups_options},
     {.name = "connect",
-     .help = "Connect a node to another.  The node (--node) dials ADDRESS, and "
-             "dials it again whenever the link is lost, until `hardtack "
-             "disconnect`.",
+     .help = "Connect one node to another.  The node selected by --node dials "
+             "ADDRESS, and redials it whenever the link is lost, until you run "
+             "`hardtack disconnect`.",
      .run = run_connect,
      .in = &given_link,
      .timeout_ms = 5000,
@@ -488,8 +490,8 @@ const struct command look_commands[] = {
      .most = 1,
      .options = connect_options},
     {.name = "disconnect",
-     .help = "Disconnect a node from another.  The node (--node) closes the "
-             "link, and does not dial again.",
+     .help = "Disconnect one node from another.  The node selected by --node "
+             "closes the link, and does not redial.",
      .run = run_disconnect,
      .in = &given,
      .timeout_ms = 5000,

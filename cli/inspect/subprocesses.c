@@ -596,7 +596,7 @@ static int check_name(void *arg)
 #define ALL_OPTION                                                             \
     {                                                                          \
         .name = "all", .option = "a", CLI_OPTION(BOOL, subprocesses, all),     \
-        .help = "Do it on every node that is connected, one after the other."  \
+        .help = "Apply the command to every connected node, one at a time."    \
     }
 
 static const ht_setting options[] = {ALL_OPTION, {.name = NULL}};
@@ -606,43 +606,45 @@ static const ht_setting upgrade_options[] = {
     {.name = "strict",
      CLI_OPTION(BOOL, subprocesses, strict),
      .help = "Fail and keep the old process if an actor that should be carried "
-             "cannot be."},
+             "over to the new one cannot be."},
     {.name = "check",
      CLI_OPTION(BOOL, subprocesses, check),
-     .help = "Only print the warnings and refusals that the new code would get "
-             "for its stored types.  The code is started and ended, and can "
-             "neither get nor send a message."},
+     .help = "Do a dry run: only print the warnings and refusals that the new "
+             "code would get for its stored types.  The new code is started "
+             "and then stopped, and cannot receive or send messages."},
     {.name = NULL}};
 
 #define COMMON .check = check_name, .in = &given, .timeout_ms = 5000, .most = 1
 
 const struct command subprocess_commands[] = {
     {.name = "subprocesses",
-     .help = "List the subprocesses of a node.  With a name, it also prints "
-             "the last ten crashes of that subprocess, with their backtraces."
-             "\vCODE is the beginning of the file's SHA-256, and BEFORE is the "
-             "code that a rollback returns to.",
+     .help = "List a node's subprocesses.  With NAME, also print the last ten "
+             "crashes of that subprocess, with their backtraces."
+             "\vThe CODE column shows the start of the file's SHA-256 hash, "
+             "and BEFORE shows the code that a rollback would return to.",
      .run = run_list,
      .options = options,
      .arguments = "[NAME]",
      COMMON},
     {.name = "upgrade",
-     .help = "Replace the code of a subprocess while it runs.  The node reads "
-             "the configured file again, and the command waits until the new "
-             "code has passed its probation."
-             "\vCode that does not start changes nothing, and code that "
-             "crashes on probation is rolled back.  The command then fails.\n\n"
-             "With --all, every node that has the subprocess must have the "
-             "same file.  After a failure, the nodes that are done are rolled "
-             "back too.",
+     .help = "Replace the code of a running subprocess.  The node rereads the "
+             "configured file, and the command waits until the new code has "
+             "passed its probation."
+             "\vIf the new code does not start, nothing changes.  If it "
+             "crashes during probation, it is rolled back.  In both cases, the "
+             "command fails.\n\n"
+             "With --all, the file must be identical on every node that has "
+             "the subprocess.  If the upgrade fails on one node, the nodes "
+             "that were already upgraded are rolled back too.",
      .run = run_upgrade,
      .options = upgrade_options,
      .arguments = "NAME",
      .least = 1,
      COMMON},
     {.name = "rollback",
-     .help = "Return a subprocess to its previous version.  The node has "
-             "kept a copy of that version, and does not change the file.",
+     .help =
+         "Return a subprocess to its previous version.  The node uses its own "
+         "copy of that version, and does not change the configured file.",
      .run = run_rollback,
      .options = options,
      .arguments = "NAME",

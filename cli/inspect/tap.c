@@ -260,32 +260,32 @@ static const ht_setting options[] = {
     {.name = "method",
      CLI_OPTION(TEXT, tap, method),
      .value = "METHOD",
-     .help = "Only the messages of this method."},
+     .help = "Print only the messages for this method."},
     {.name = "from",
      CLI_OPTION(TEXT, tap, from),
      .value = "TARGET",
-     .help = "Only the messages that this actor has sent."},
+     .help = "Print only the messages sent by this actor."},
     {.name = "payload",
      CLI_OPTION(BOOL, tap, payload),
-     .help = "Also print the arguments, up to 4 KiB of each message.  They "
-             "may hold secrets."},
+     .help = "Also print each message's arguments, up to 4 KiB.  They may "
+             "contain secrets."},
     {.name = "count",
      .option = "c",
      CLI_OPTION(COUNT, tap, count),
      .otherwise = "100",
-     .help = "End after so many messages."},
+     .help = "Stop after N messages."},
     {.name = "for",
      CLI_OPTION(MS, tap, for_ms),
      .otherwise = "1m",
-     .help = "End after this time."},
+     .help = "Stop after this long."},
     {.name = NULL}};
 
 const struct command tap_commands[] = {
     {.name = "tap",
-     .help = "Print the casts and calls that an actor takes from its mailbox."
-             "\vThe actor never waits for the tap; if messages come too fast, "
-             "some are skipped and counted.  Times are in UTC.  The command "
-             "also ends with the actor.\n\n" SUBJECT_HELP,
+     .help = "Print casts and calls as an actor takes them from its mailbox."
+             "\vThe actor never waits for the tap, so if messages arrive too "
+             "quickly, some are skipped and counted.  Times are in UTC.  The "
+             "command also stops when the actor ends.\n\n" SUBJECT_HELP,
      .run = run_tap,
      .in = &given,
      .timeout_ms = 5000,

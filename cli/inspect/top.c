@@ -491,26 +491,31 @@ static int run(void *arg)
     return code;
 }
 
-static const ht_setting options[] = {
-    {.name = "once",
-     CLI_OPTION(BOOL, top, once),
-     .help = "Print one snapshot and end."},
-    {.name = "interval",
-     CLI_OPTION(MS, top, interval_ms),
-     .min = 200,
-     .otherwise = "2s",
-     .help = "The time between two snapshots."},
-    {.name = NULL}};
+static const ht_setting options[] = {{.name = "once",
+                                      CLI_OPTION(BOOL, top, once),
+                                      .help = "Print one snapshot and exit."},
+                                     {.name = "interval",
+                                      CLI_OPTION(MS, top, interval_ms),
+                                      .min = 200,
+                                      .otherwise = "2s",
+                                      .help = "The time between snapshots."},
+                                     {.name = NULL}};
 
 const struct command top_commands[] = {
     {.name = "top",
-     .help = "Show a node and its peers, live.  With --json it prints one line "
-             "for each snapshot."
-             "\vKeys: q ends; the arrows choose an actor, and Enter shows it "
-             "as `hardtack inspect` does; m, b and h list actors by mailbox, "
-             "by busy time and by messages handled; a shows or hides system "
-             "actors, which --once always lists; n shows all metrics of the "
-             "next node, and space more of them.",
+     .help = "Show a live view of a node and its peers.  With --json, each "
+             "snapshot is printed as one line."
+             "\vThe keys are:\n\n"
+             "    q         quit\n"
+             "    up, down  select an actor\n"
+             "    Enter     show that actor, as hardtack inspect does\n"
+             "    m         sort actors by mailbox size\n"
+             "    b         sort actors by busy time\n"
+             "    h         sort actors by messages handled\n"
+             "    a         show or hide system actors\n"
+             "    n         show all metrics of the next node\n"
+             "    space     show the next page of metrics\n\n"
+             "With --once, system actors are always included.",
      .run = run,
      .in = &given,
      .arguments = "[ADDRESS]",

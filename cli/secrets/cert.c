@@ -466,21 +466,22 @@ static int check_node(void *arg)
     {                                                                          \
         .name = "days", CLI_OPTION(COUNT, cert, days), .min = 1,               \
         .max = DAYS_MAX, .otherwise = standard,                                \
-        .help = "How long it is valid."                                        \
+        .help = "The number of days for which the certificate is valid."       \
     }
 static const ht_setting ca_options[] = {DAYS("3650"), {.name = NULL}};
 static const ht_setting node_options[] = {
-    DAYS("825, and never longer than the authority"),
+    DAYS("825, but never past the authority's expiry"),
     {.name = "san",
      CLI_OPTION(LIST, cert, sans),
      .value = "HOST",
-     .help = "Another DNS name or IP address of the node (repeat for more)."},
+     .help =
+         "An additional DNS name or IP address of the node (may be repeated)."},
     {.name = NULL}};
 
 static const struct command commands[] = {
     {.name = "ca",
-     .help = "Make a certificate authority: DIR/ca.pem and DIR/ca.key.  Keep "
-             "ca.key where no node runs.",
+     .help = "Create a certificate authority in DIR/ca.pem and DIR/ca.key.  "
+             "Keep ca.key on a machine that runs no node.",
      .run = make_ca,
      .in = &given,
      .arguments = "DIR",
@@ -488,8 +489,8 @@ static const struct command commands[] = {
      .most = 1,
      .options = ca_options},
     {.name = "node",
-     .help = "Make a node's certificate: DIR/NAME@HOST.pem and .key.  The "
-             "authority in DIR signs it.",
+     .help = "Create a node's certificate in DIR/NAME@HOST.pem and .key.  It "
+             "is signed by the authority in DIR.",
      .run = make_node,
      .check = check_node,
      .in = &given,
@@ -501,6 +502,6 @@ static const struct command commands[] = {
 
 const struct command cert_commands[] = {
     {.name = "cert",
-     .help = "Make certificates for nodes, for encryption = tls.",
+     .help = "Create certificates for nodes that use `encryption = tls`.",
      .commands = commands},
     {.name = NULL}};

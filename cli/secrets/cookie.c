@@ -156,15 +156,15 @@ static const ht_setting options[] = {
      .option = "o",
      CLI_OPTION(TEXT, cookie, output),
      .value = "FILE",
-     .help = "Write it to a new file that only you can read."},
+     .help = "Write the cookie to a new file that only you can read."},
     {.name = NULL}};
 
 const struct command cookie_commands[] = {
     {.name = "cookie",
-     .help =
-         "Make a cookie for a cluster, or check a file.  The cookie has 256 "
-         "random bits, and all nodes of a cluster need the same.  `hardtack "
-         "cookie check FILE` tells whether a node would take the file.",
+     .help = "Generate a cookie for a cluster, or check a cookie file.  A "
+             "generated cookie has 256 random bits.  All nodes in a cluster "
+             "need the same cookie.  `hardtack cookie check FILE` reports "
+             "whether a node would accept the file.",
      .run = run,
      .check = check,
      .in = &given,

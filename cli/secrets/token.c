@@ -211,18 +211,20 @@ static int check_issue(void *arg)
 #define KEY_FILE                                                               \
     {                                                                          \
         .name = "key-file", CLI_OPTION(TEXT, token, key_file),                 \
-        .value = "FILE", .help = "The key that the gateways have."             \
+        .value = "FILE",                                                       \
+        .help = "The file that contains the gateways' token key."              \
     }
 static const ht_setting issue_options[] = {
     KEY_FILE,
     {.name = "user",
      CLI_OPTION(TEXT, token, user),
      .value = "NAME",
-     .help = "Whom the token is for."},
+     .help = "The user that the token is for."},
     {.name = "claim",
      CLI_OPTION(LIST, token, claims),
      .value = "TEXT",
-     .help = "What the token claims, such as role=operator (repeat for more)."},
+     .help = "A claim to include in the token, such as role=operator (may be "
+             "repeated)."},
     {.name = "ttl",
      CLI_OPTION(MS, token, ttl_ms),
      .otherwise = "1h",
@@ -235,20 +237,20 @@ static const ht_setting key_options[] = {
      .option = "o",
      CLI_OPTION(TEXT, token, output),
      .value = "FILE",
-     .help = "Write it to a new file that only you can read."},
+     .help = "Write the key to a new file that only you can read."},
     {.name = NULL}};
 
 static const struct command commands[] = {
     {.name = "issue",
-     .help = "Print a token for a user.",
+     .help = "Issue a token for a user, and print it.",
      .run = issue,
      .check = check_issue,
      .in = &given,
      .options = issue_options},
     {.name = "inspect",
-     .help = "Show what a token says.  Without TOKEN it is read from standard "
-             "input.  Exit status 1: it has expired, or was made with another "
-             "key.",
+     .help = "Show the contents of a token.  If TOKEN is omitted, the token is "
+             "read from standard input.  The exit status is 1 if the token has "
+             "expired or was made with a different key.",
      .run = inspect,
      .check = check,
      .in = &given,
@@ -256,10 +258,10 @@ static const struct command commands[] = {
      .most = 1,
      .options = inspect_options},
     {.name = "key",
-     .help =
-         "Make a key.  All gateways need it, and whoever issues tokens.  "
-         "While it is changed, a key file has two lines: the first key makes "
-         "tokens, both are accepted.",
+     .help = "Generate a token key.  Every gateway needs this key, and so does "
+             "anyone who issues tokens.  While you rotate keys, the key file "
+             "has two lines: new tokens are made with the first key, and "
+             "tokens made with either key are accepted.",
      .run = make_key,
      .in = &given,
      .options = key_options},
@@ -267,6 +269,6 @@ static const struct command commands[] = {
 
 const struct command token_commands[] = {
     {.name = "token",
-     .help = "Make and show login tokens for clients of the gateway.",
+     .help = "Issue and inspect login tokens for the gateway's clients.",
      .commands = commands},
     {.name = NULL}};

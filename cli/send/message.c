@@ -493,22 +493,23 @@ static int run_send(void *arg)
     {.name = "raw",                                                            \
      CLI_OPTION(TEXT, message, raw),                                           \
      .value = "BYTES",                                                         \
-     .help = "The arguments as they are sent: hexadecimal, @FILE, or - for "   \
-             "standard input; the answer is printed in hexadecimal."},         \
+     .help = "The arguments as raw bytes: hexadecimal digits, @FILE, or - "    \
+             "for standard input."},                                           \
         {.name = "text",                                                       \
          CLI_OPTION(LIST, message, texts),                                     \
          .value = "TEXT",                                                      \
-         .help = "A string argument, for actors without a typed service "      \
-                 "(repeat for more)."},                                        \
+         .help = "A string argument, for actors without a typed service (may " \
+                 "be repeated)."},                                             \
         {.name = "term",                                                       \
          CLI_OPTION(TEXT, message, term),                                      \
          .value = "TERM",                                                      \
-         .help = "The whole message as an Erlang term, instead of METHOD and " \
-                 "JSON: '{add, 5}'."},                                         \
+         .help = "The whole message as an Erlang term, such as '{add, 5}', "   \
+                 "instead of METHOD and JSON."},                               \
         {.name = "key",                                                        \
          CLI_OPTION(TEXT, message, key),                                       \
          .value = "KEY",                                                       \
-         .help = "Choose the member of group:GROUP that has this key."},       \
+         .help = "Choose the member of group:GROUP that this key is assigned " \
+                 "to."},                                                       \
     {                                                                          \
         .name = "scope", CLI_OPTION(TEXT, message, scope), .value = "SCOPE",   \
         .help = "The scope of group:GROUP."                                    \
@@ -516,17 +517,16 @@ static int run_send(void *arg)
 #define CANONICAL                                                              \
     {                                                                          \
         .name = "canonical", CLI_OPTION(BOOL, message, canonical),             \
-        .help =                                                                \
-            "Print the answer in protobuf's canonical JSON: with names in "    \
-            "lowerCamelCase, without default values, and with maps as "        \
-            "objects."                                                         \
+        .help = "Print the reply in protobuf's canonical JSON, which uses "    \
+                "lowerCamelCase names, omits default values, and shows maps "  \
+                "as objects."                                                  \
     }
 
 static const ht_setting call_options[] = {
     {.name = "stream",
      CLI_OPTION(BOOL, message, stream),
-     .help = "The method answers with a stream: print each message in a line "
-             "as it comes, and wait up to --timeout for each."},
+     .help = "Expect a stream as the reply: print each message on its own line "
+             "as it arrives, waiting up to --timeout for each one."},
     CANONICAL,
     RAW_TEXT_SCOPE,
     {.name = NULL}};
@@ -534,7 +534,7 @@ static const ht_setting trace_options[] = {
     {.name = "wait",
      CLI_OPTION(MS, message, wait_ms),
      .otherwise = "100ms",
-     .help = "How long to wait after the answer for work that goes on."},
+     .help = "How long to wait for work that continues after the reply."},
     CANONICAL,
     RAW_TEXT_SCOPE,
     {.name = NULL}};
@@ -558,50 +558,55 @@ static const ht_setting send_options[] = {
 
 const struct command message_commands[] = {
     {.name = "call",
-     .help =
-         "Call an actor, and print its answer."
-         "\vTARGET is NAME, an actor of the node asked, or else of another; "
-         "NODE@HOST:NAME, or NODE:NAME if only one node is called NODE; "
-         ":NAME, an actor of the node asked only; global:NAME, the holder of "
-         "a global name; "
-         "TYPE/ID, an entity; group:GROUP, a member of a "
-         "group, in turn; or "
-         "\"<NODE@HOST.INCARNATION.PID>\", as `hardtack actors` prints it.  If "
-         "an actor has the whole text as its name, that actor is meant.\n\n"
-         "JSON is the method's message, as the service describes it: "
-         "'{\"a\": 10, \"b\": 5}'.  Without it, an empty one is sent.  "
-         "Bytes are base64, enums are names or numbers, and 64-bit numbers may "
-         "be strings.\n\n"
-         "An array has the arguments in their order, for an actor in C or an "
-         "Erlang process: add '[5]' is {add, 5}.  Strings are binaries.  The "
-         "answer is printed as an Erlang term.",
+     .help = "Call an actor, and print its reply."
+             "\vTARGET has one of these forms:\n\n"
+             "    NAME            an actor on the node that you ask, or\n"
+             "                    failing that, on another node\n"
+             "    :NAME           an actor on the node that you ask\n"
+             "    NODE@HOST:NAME  an actor on the given node\n"
+             "    NODE:NAME       the same, if only one node is called NODE\n"
+             "    global:NAME     the holder of a global name\n"
+             "    TYPE/ID         an entity\n"
+             "    group:GROUP     one member of a group, round-robin\n\n"
+             "It can also be a ref, \"<NODE@HOST.INCARNATION.PID>\", as "
+             "printed by `hardtack actors`.  If an actor's name matches the "
+             "whole text, that actor takes precedence.\n\n"
+             "JSON is the method's message as the service describes it, such "
+             "as '{\"a\": 10, \"b\": 5}'.  If you omit it, an empty message is "
+             "sent.  Write bytes in base64, and enums as names or numbers.  "
+             "You may write 64-bit numbers as strings.\n\n"
+             "For a C actor or an Erlang process, JSON can be an array of the "
+             "arguments in order: add '[5]' sends {add, 5}.  Strings are sent "
+             "as binaries, and the reply is printed as an Erlang term.\n\n"
+             "With --raw, the reply is printed in hexadecimal.",
      .run = run_call,
      TO_AN_ACTOR,
      .options = call_options},
     {.name = "cast",
-     .help = "Send a message to an actor.  Exit status 0 means that it was "
-             "accepted, not that it has arrived."
-             "\vTARGET and JSON are as for `hardtack call`.",
+     .help = "Send a one-way message to an actor.  Exit status 0 means that "
+             "the message was accepted, not that it has arrived."
+             "\vSee `hardtack call` for TARGET and JSON.",
      .run = run_cast,
      TO_AN_ACTOR,
      .options = cast_options},
     {.name = "send",
-     .help = "Send a plain message to an Erlang process, as Pid ! Message does."
-             "\vA GenServer gets it in handle_info, whereas `hardtack cast` "
-             "goes to handle_cast.  For all other actors the two commands are "
-             "the same.  TARGET and JSON are as for `hardtack call`.",
+     .help = "Send a plain message to an Erlang process, like Pid ! Message."
+             "\vA GenServer receives the message in handle_info, whereas one "
+             "sent with `hardtack cast` goes to handle_cast.  For all other "
+             "actors, the two commands are equivalent.  See `hardtack call` "
+             "for TARGET and JSON.",
      .run = run_send,
      TO_AN_ACTOR,
      .options = send_options},
     {.name = "trace",
-     .help = "Call an actor, and show the call's way through the cluster.  "
-             "This needs no collector and no setting."
-             "\vTARGET and JSON are as for `hardtack call`; a method without "
-             "an answer is cast.  Each line is a call or cast that the line "
-             "above it and further left has caused.  TOOK is the time that the "
-             "caller has waited, and HANDLER the part of it that the "
-             "callee has needed.  The rest was spent in mailboxes and on the "
-             "network.",
+     .help = "Call an actor, and show the call's path through the cluster.  "
+             "You do not need a collector or any settings."
+             "\vSee `hardtack call` for TARGET, JSON and the format of the "
+             "reply.  A method that has no reply is sent as a cast.\n\n"
+             "Each line of the trace is a call or cast, indented under the one "
+             "that caused it.  TOOK is how long the caller waited, and HANDLER "
+             "is how much of that time the callee needed.  The rest was spent "
+             "in mailboxes and on the network.",
      .run = run_trace,
      TO_AN_ACTOR,
      .options = trace_options},

@@ -29,21 +29,23 @@ const ht_setting client_node_options[] = {
      .otherwise = "$HARDTACK_NODE, else unix:$XDG_RUNTIME_DIR/hardtack.sock, "
                   "else unix:/run/hardtack/hardtack.sock, else "
                   "unix:/tmp/hardtack-UID/hardtack.sock",
-     .help = "unix:/PATH of its admin socket, or HOST:PORT."},
+     .help =
+         "The node's address: unix:/PATH for its admin socket, or HOST:PORT."},
     {.name = "cookie-file",
      OPTION(TEXT, cookie_file),
      .value = "FILE",
      .otherwise = "$HARDTACK_COOKIE_FILE",
-     .help = "The cluster's cookie, for HOST:PORT."},
+     .help = "The file that contains the cluster's cookie, when connecting to "
+             "HOST:PORT."},
     {.name = "cluster",
      OPTION(TEXT, cluster),
      .value = "NAME",
      .otherwise = "$HARDTACK_CLUSTER, else hardtack",
-     .help = "The cluster's name, for HOST:PORT."},
+     .help = "The cluster's name, when connecting to HOST:PORT."},
     {.name = "node-name",
      OPTION(TEXT, name),
      .value = "NAME@HOST",
-     .help = "Refuse a node of another name."},
+     .help = "Refuse the node unless it has this name."},
     {.name = "encryption",
      OPTION(WORD, encryption),
      .words = HTI_ENCRYPTION_WORDS,
@@ -52,26 +54,30 @@ const ht_setting client_node_options[] = {
     {.name = "tls-cert",
      OPTION(TEXT, tls_cert),
      .value = "FILE",
-     .help = "Our certificate chain, as `hardtack cert node` makes it."},
+     .help = "The certificate chain to present, as created by `hardtack cert "
+             "node`."},
     {.name = "tls-key",
      OPTION(TEXT, tls_key),
      .value = "FILE",
-     .help = "Its key."},
+     .help = "The private key for that certificate."},
     {.name = "tls-ca",
      OPTION(TEXT, tls_ca),
      .value = "FILE",
-     .help = "The authorities that we trust."},
+     .help = "The certificate authorities to trust."},
     {.name = NULL}};
 const ht_setting client_output_options[] = {
     CLI_JSON,
     {.name = "timeout",
      .option = "t",
      OPTION(MS, timeout_ms),
-     .otherwise = "5s, and 1m for changes of a raft group",
-     .help = "How long to wait for an answer: 500ms, 5s, 1m."},
+     .otherwise = "5s, but 30s for backup, and 1m for changes to a Raft group "
+                  "and for entities export, import, sql, rewrite, delete, "
+                  "purge, pause and resume",
+     .help = "How long to wait for a reply, such as 500ms, 5s or 1m."},
     {.name = "verbose",
      OPTION(BOOL, verbose),
-     .help = "Show what our own node logs."},
+     .help =
+         "Show the log of the hidden node that this command uses to connect."},
     {.name = NULL}};
 
 void client_log_nothing(ht_log_level level,

@@ -253,21 +253,22 @@ static const ht_setting options[] = {
      CLI_OPTION(TEXT, backup, directory),
      .value = "DIRECTORY",
      .help =
-         "Ask no node, but read the snapshot and the whole log of a stopped "
-         "member.  This is for a store that has lost its majority.  If the "
-         "log is damaged, the file gets its unbroken beginning, and the exit "
-         "status is 1."},
+         "Read the snapshot and the whole log of a stopped member from this "
+         "directory, instead of asking a node.  Use this if the store has lost "
+         "its majority.  If the log is damaged, the backup includes only the "
+         "part before the damage, and the exit status is 1."},
     KV_STORE_OPTION,
     {.name = NULL}};
 
 const struct command backup_commands[] = {
     {.name = "backup",
-     .help = "Back the store up to a new file, through any node.  The file "
-             "shows one moment, and has every write that was answered before "
-             "the command began.  It appears only when it is whole, and has "
-             "mode 0600.  You must be an administrator of the node, and a node "
-             "that is no member must be an administrator of a member.  "
-             "`hardtack raft restore` reads the file.",
+     .help = "Back up the store to a new file, through any node.  The backup "
+             "is a point-in-time copy, and includes every write that was "
+             "acknowledged before the command started.  The file appears only "
+             "once it is complete, and has mode 0600.  You must be an "
+             "administrator of the node.  If that node is not a member of the "
+             "store, it must in turn be an administrator of a member.  To "
+             "restore the backup, use `hardtack raft restore`.",
      .run = run,
      .check = check,
      .in = &given,
