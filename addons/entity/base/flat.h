@@ -4,9 +4,8 @@
  * write.
  *
  * The manager is a single actor, so its per-call cost limits the throughput of
- * the whole node.  ht_read_message() makes three passes over a message and
- * allocates each string separately.  This decoder makes one pass and one
- * allocation.  It may be used from any thread. */
+ * the whole node.  This decoder makes one pass and one allocation.  It may be
+ * used from any thread. */
 #ifndef HTE_FLAT_H
 #define HTE_FLAT_H
 
