@@ -23,7 +23,7 @@
 #define HTI_SETTING_ALIAS ((ht_setting_type)0x40)
 #define HTI_ALIAS(alias, of)                                                   \
     .name = (alias), .type = HTI_SETTING_ALIAS, .words = (of),                 \
-    .help = "Another name of " of "."
+    .help = "An alias for " of "."
 
 /* Declares a row in a table of sections, which makes a section named `alias` be
  * read as the section `of` if it contains the setting `with`.  A real section
@@ -32,8 +32,8 @@
  *   {HTI_SECTION_ALIAS("allow", "claim", "clients")}, */
 #define HTI_SECTION_ALIAS(alias, with, of)                                     \
     .name = (alias),                                                           \
-    .help = "A section [" alias "] that has the setting " with                 \
-            " is read as [" of "].",                                           \
+    .help = "An [" alias "] section that contains " with                       \
+            " is treated as a [" of "] section.",                              \
     .settings = (const ht_setting[])                                           \
     {                                                                          \
         {HTI_ALIAS(with, of)},                                                 \
