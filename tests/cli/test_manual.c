@@ -146,17 +146,18 @@ static void sentences(FILE *out, const char *text)
     }
 }
 
-/* Writes the default and the range, with `end` after each sentence. */
-static void default_and_range(FILE *out, const ht_setting *s, char end)
+/* If a required setting has an exception, its help text says when it is
+ * required. */
+static bool is_always_required(const ht_setting *s)
+{
+    return s->required && strcasestr(s->help, "required") == NULL;
+}
+
+/* Writes the range of the value as a sentence, followed by `end`. */
+static void range(FILE *out, const ht_setting *s, char end)
 {
     char buf[64], max[64];
-    const char *text = standard(s, buf, sizeof(buf));
 
-    if (s->required) {
-        fprintf(out, "Required.%c", end);
-    } else if (text[0] != '\0') {
-        fprintf(out, "Default: %s.%c", text, end);
-    }
     if (s->min != 0 && s->max != 0) {
         fprintf(out, "From %s to %s.%c",
                 hti_setting_print(s, s->min, buf, sizeof(buf)),
@@ -165,6 +166,20 @@ static void default_and_range(FILE *out, const ht_setting *s, char end)
         fprintf(out, "At %s %s.%c", s->min != 0 ? "least" : "most",
                 hti_setting_print(s, s->min + s->max, buf, sizeof(buf)), end);
     }
+}
+
+/* Writes the default and the range, with `end` after each sentence. */
+static void default_and_range(FILE *out, const ht_setting *s, char end)
+{
+    char buf[64];
+    const char *text = standard(s, buf, sizeof(buf));
+
+    if (is_always_required(s)) {
+        fprintf(out, "Required.%c", end);
+    } else if (text[0] != '\0') {
+        fprintf(out, "Default: %s.%c", text, end);
+    }
+    range(out, s, end);
 }
 
 static void manual_value(FILE *out, const ht_setting *s)
@@ -188,7 +203,7 @@ static void manual_setting(FILE *out, const ht_setting *s)
         fprintf(out, "Option:\n.Fl -%s .\n", s->option);
     }
     if (s->live) {
-        fputs("Takes effect at\n.Dv SIGHUP .\n", out);
+        fputs("A change takes effect on\n.Dv SIGHUP .\n", out);
     }
 }
 
@@ -443,9 +458,24 @@ static void page_cells(FILE *out, const ht_setting *s, bool is_flag)
     fputs(" | ", out);
     page_text(out, s->help, strlen(s->help));
     fputs(" ", out);
-    if (!is_flag) {
-        default_and_range(out, s, ' ');
+}
+
+static void page_setting(FILE *out, const ht_setting *s)
+{
+    char buf[64];
+    const char *text =
+        is_always_required(s) ? "(required)" : standard(s, buf, sizeof(buf));
+
+    fprintf(out, "| `%s` | ", s->name);
+    page_cells(out, s, false);
+    range(out, s, ' ');
+    fputs("| ", out);
+    page_text(out, text, strlen(text));
+    fputs(" | ", out);
+    if (s->option != NULL) {
+        fprintf(out, "`--%s` ", s->option);
     }
+    fprintf(out, "| %s |\n", s->live ? "yes" : "no");
 }
 
 static void page_section(FILE *out, const ht_section *section)
@@ -453,14 +483,11 @@ static void page_section(FILE *out, const ht_section *section)
     fprintf(out, "\n## `[%s%s]`\n", section->name,
             section->size != 0 ? " NAME" : "");
     page_paragraphs(out, section->help);
-    fputs("\n| setting | value | meaning |\n| --- | --- | --- |\n", out);
+    fputs("\n| setting | value | meaning | default | option | reload |\n"
+          "| --- | --- | --- | --- | --- | --- |\n",
+          out);
     for (const ht_setting *s = section->settings; s->name != NULL; s++) {
-        fprintf(out, "| `%s` | ", s->name);
-        page_cells(out, s, false);
-        if (s->option != NULL) {
-            fprintf(out, "Option: `--%s`. ", s->option);
-        }
-        fputs(s->live ? "Takes effect at SIGHUP. |\n" : "|\n", out);
+        page_setting(out, s);
     }
 }
 
@@ -468,7 +495,17 @@ static void page_of_settings(FILE *out)
 {
     const char *man = "docs/man/hardtack.conf.5";
 
+    /* A man page ends with its example, but this page starts with it. */
+    fputs("\n## Examples\n", out);
+    mdoc_part(out, man, ".Sh EXAMPLES", "\n.Sh SEE ALSO");
+    fputs("\n## Syntax\n", out);
     mdoc_part(out, man, ".Sh DESCRIPTION", "\n.\\\" settings:");
+    fputs("\nIn the tables below, *option* is the option of [`hardtack "
+          "start`](commands.md#hardtack-start) that overrides the setting, and "
+          "*reload* says whether a [reload](#reloading) applies a new value.  "
+          "A reload also rereads some files whose paths cannot change, such as "
+          "cookie files and certificates.\n",
+          out);
     for (const ht_part *const *part = parts; *part != NULL; part++) {
         for (const ht_section *at = (*part)->sections; at->name != NULL; at++) {
             if (hti_section_is_alias(at)) {
@@ -478,7 +515,7 @@ static void page_of_settings(FILE *out)
             }
         }
     }
-    mdoc_part(out, man, "settings end\n", "\n.Sh SEE ALSO");
+    mdoc_part(out, man, "settings end\n", "\n.Sh EXAMPLES");
 }
 
 static void page_options(FILE *out, const ht_setting *s)
@@ -494,6 +531,9 @@ static void page_options(FILE *out, const ht_setting *s)
         }
         fprintf(out, "`--%s` | ", s->name);
         page_cells(out, s, s->type == HT_SETTING_BOOL);
+        if (s->type != HT_SETTING_BOOL) {
+            default_and_range(out, s, ' ');
+        }
         fputs("|\n", out);
     }
 }
