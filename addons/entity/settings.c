@@ -55,7 +55,7 @@ const ht_setting hte_settings[] = {
      .help = "How strictly new code is checked against stored states: check, "
              "strict or warn.  check: refuse code that would misread the "
              "states.  strict: also refuse code that would otherwise only get "
-             "a warning.  warn: refuse nothing.  Any other word acts as check, "
-             "and the node logs a warning."},
+             "a warning, except in a rollback.  warn: refuse nothing.  Any "
+             "other word acts as check, and the node logs a warning."},
     {HTI_END_OF_OWN_SECTION},
 };

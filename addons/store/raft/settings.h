@@ -39,8 +39,8 @@
          .value = "FILE",                                                      \
          .example = "/etc/hardtack/kv-secret",                                 \
          .option = "kv-secret-file",                                           \
-         .help = "Needed only to upgrade a store created before release "      \
-                 "0.1.0.  Its members derive their shared secret from "        \
+         .help = "The secret for upgrading a store from before release "       \
+                 "0.1.0.  The members derive their shared secret from "        \
                  "this file.  Create the file with `hardtack cookie -o "       \
                  "FILE`, and give a copy to every member but to no other "     \
                  "node.  The setting is needed for only one start, and "       \
