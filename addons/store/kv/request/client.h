@@ -27,7 +27,8 @@
 /* The help text for the metric of refused requests, which both the front and
  * the member report. */
 #define HTI_KV_REFUSED_HELP                                                    \
-    "Requests refused because a limit was reached or there was no leader."
+    "Requests that were refused or failed, for example because a limit was "   \
+    "reached or there was no leader."
 
 /* The message that announces a restore.  When a front switches to a store that
  * was restored from a backup, it casts this to its node's entity manager and to
