@@ -631,8 +631,8 @@ const struct command subprocess_commands[] = {
              "configured file, and the command waits until the new code has "
              "passed its probation."
              "\vIf the new code does not start, nothing changes.  If it "
-             "crashes during probation, it is rolled back.  In both cases, the "
-             "command fails.\n\n"
+             "crashes during probation, it is rolled back if possible.  In "
+             "both cases, the command fails.\n\n"
              "With --all, the file must be identical on every node that has "
              "the subprocess.  If the upgrade fails on one node, the nodes "
              "that were already upgraded are rolled back too.",

@@ -514,7 +514,7 @@ const struct command top_commands[] = {
              "    h         sort actors by messages handled\n"
              "    a         show or hide system actors\n"
              "    n         show all metrics of the next node\n"
-             "    space     show the next page of metrics\n\n"
+             "    space     show the next page of metrics or actor details\n\n"
              "With --once, system actors are always included.",
      .run = run,
      .in = &given,

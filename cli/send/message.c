@@ -577,8 +577,9 @@ const struct command message_commands[] = {
              "You may write 64-bit numbers as strings.\n\n"
              "For a C actor or an Erlang process, JSON can be an array of the "
              "arguments in order: add '[5]' sends {add, 5}.  Strings are sent "
-             "as binaries, and the reply is printed as an Erlang term.\n\n"
-             "With --raw, the reply is printed in hexadecimal.",
+             "as binaries.  The reply is printed as an Erlang term if it is "
+             "one, and otherwise as text or in hexadecimal.\n\n"
+             "With --raw, the reply is always printed in hexadecimal.",
      .run = run_call,
      TO_AN_ACTOR,
      .options = call_options},

@@ -26,11 +26,13 @@ const ht_setting client_node_options[] = {
      .option = "n",
      OPTION(TEXT, address),
      .value = "ADDRESS",
-     .otherwise = "$HARDTACK_NODE, else unix:$XDG_RUNTIME_DIR/hardtack.sock, "
-                  "else unix:/run/hardtack/hardtack.sock, else "
-                  "unix:/tmp/hardtack-UID/hardtack.sock",
-     .help =
-         "The node's address: unix:/PATH for its admin socket, or HOST:PORT."},
+     .otherwise =
+         "$HARDTACK_NODE, else the first live hardtack.sock in "
+         "$XDG_RUNTIME_DIR, /run/hardtack, /run/user/UID or /tmp/hardtack-UID",
+     .help = "The node's address: unix:/PATH for its admin socket, or "
+             "HOST:PORT.  The search for a default socket skips /run/user/UID "
+             "and /tmp/hardtack-UID if $XDG_RUNTIME_DIR is a custom, writable "
+             "directory.  If $TMPDIR is set, it replaces /tmp."},
     {.name = "cookie-file",
      OPTION(TEXT, cookie_file),
      .value = "FILE",
