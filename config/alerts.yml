@@ -116,7 +116,8 @@ groups:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
           description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors. Repair the cause, or cancel the post; see docs/data.md#a-post-that-fails. The alert ends 65 minutes later."
       # The second term catches a supervisor that gave up before the first scrape.
-      # The restarts caused by an upgrade are over too quickly to trigger the alert.
+      # A single burst of restarts, as when one node is upgraded, is too short to trigger the alert.
+      # A rolling upgrade can trigger it, if it keeps causing restarts for more than about two minutes.
       - alert: HardtackSupervisorInTrouble
         expr: increase(hardtack_supervisors_given_up_total[1h]) > 0 or (hardtack_supervisors_given_up_total > 0 unless hardtack_supervisors_given_up_total offset 1h) or increase(hardtack_supervisor_restarts_total[3m]) > 0 or hardtack_children_waiting > 0 or hardtack_children_held_back > 0
         for: 5m

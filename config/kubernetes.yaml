@@ -37,7 +37,7 @@ data:
     [node]
     name = node
     port = 4697
-    # Not needed, because the `hardtack` Service already lists every node.
+    # The `hardtack` Service lists every node, so nodes need not learn of each other from their peers.
     transitive = no
 
     [security]
