@@ -55,7 +55,7 @@ data:
     claim = role=metrics
     targets = hardtack.metrics
 
-    # The pods in `members` create the store, and replace any member that loses its volume.
+    # The pods in `members` create the store, and replace a member that loses its volume.
     # Any additional replicas use the store but keep no copy of it.
     [kv]
     directory = /var/lib/hardtack/kv

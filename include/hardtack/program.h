@@ -264,9 +264,10 @@ typedef struct hti_program ht_program;
 /**
  * Starts a node and the components that were passed to ht_config_load(), as
  * ht_run() does, and returns without waiting for peers.  No signal handlers are
- * installed, and the node's threads block signals as described for
- * ht_node_start().  The log goes to stderr.  `file` must stay valid until
- * ht_program_stop().  On error, call ht_start_error() for details.
+ * installed, except for fault signals in a subprocess.  The node's threads
+ * block signals as described for ht_node_start().  The log goes to stderr.
+ * `file` must stay valid until ht_program_stop().  On error, call
+ * ht_start_error() for details.
  */
 HT_API HT_MUSTUSE ht_err ht_program_start(ht_config_file *file,
                                           ht_program **ret_program);
