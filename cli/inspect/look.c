@@ -444,7 +444,8 @@ static const ht_setting connect_options[] = {
     {.name = "server-name",
      CLI_OPTION(TEXT, link, server_name),
      .value = "NAME",
-     .help = "The name to expect in the peer's certificate."},
+     .help = "The TLS server name, which a ractor_cluster peer's certificate "
+             "must contain."},
     {.name = "once",
      CLI_OPTION(BOOL, link, once),
      .help = "Do not reconnect if the link is lost."},

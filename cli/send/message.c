@@ -570,7 +570,8 @@ const struct command message_commands[] = {
              "    group:GROUP     one member of a group, round-robin\n\n"
              "It can also be a ref, \"<NODE@HOST.INCARNATION.PID>\", as "
              "printed by `hardtack actors`.  If an actor's name matches the "
-             "whole text, that actor takes precedence.\n\n"
+             "whole text, that actor takes precedence over TYPE/ID, :NAME, "
+             "NODE:NAME and global:NAME.\n\n"
              "JSON is the method's message as the service describes it, such "
              "as '{\"a\": 10, \"b\": 5}'.  If you omit it, an empty message is "
              "sent.  Write bytes in base64, and enums as names or numbers.  "
@@ -600,14 +601,15 @@ const struct command message_commands[] = {
      TO_AN_ACTOR,
      .options = send_options},
     {.name = "trace",
-     .help = "Call an actor, and show the call's path through the cluster.  "
-             "You do not need a collector or any settings."
-             "\vSee `hardtack call` for TARGET, JSON and the format of the "
-             "reply.  A method that has no reply is sent as a cast.\n\n"
-             "Each line of the trace is a call or cast, indented under the one "
-             "that caused it.  TOOK is how long the caller waited, and HANDLER "
-             "is how much of that time the callee needed.  The rest was spent "
-             "in mailboxes and on the network.",
+     .help =
+         "Call an actor, and show the call's path through the cluster.  "
+         "You do not need a collector or any settings."
+         "\vSee `hardtack call` for TARGET, JSON and the format of the "
+         "reply.  A method that has no reply is sent as a cast.\n\n"
+         "Each line of the trace is a call, a cast or a span from "
+         "ht_span_begin(), indented under the one that caused it.  TOOK is how "
+         "long the caller waited, and HANDLER is how much of that time the "
+         "callee needed.  The rest was spent in mailboxes and on the network.",
      .run = run_trace,
      TO_AN_ACTOR,
      .options = trace_options},
