@@ -36,7 +36,7 @@ const ht_setting hts_kv_settings[] = {
      .option = "kv-members",
      .help = "The nodes that hold the store's replicas.  Give all of them the "
              "same list.  They create the store once they are all running with "
-             "empty directories, and they replace any member that has lost its "
+             "empty directories, and they replace a member that has lost its "
              "directory.  This setting cannot be combined with `bootstrap`."},
     {.name = "postgres",
      KV(TEXT, postgres),
@@ -64,7 +64,8 @@ const ht_setting hts_kv_settings[] = {
      KV(COUNT, leases_max),
      .standard = 100000,
      .help = "The maximum number of leases.  The leader's setting applies to "
-             "the whole store."},
+             "the whole store.  Hardtack's own leases may exceed this limit by "
+             "4096."},
     {.name = "watchers",
      KV(COUNT, watchers_max),
      .standard = 4096,
