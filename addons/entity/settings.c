@@ -55,7 +55,8 @@ const ht_setting hte_settings[] = {
      .help = "How strictly new code is checked against stored states: check, "
              "strict or warn.  check: refuse code that would misread the "
              "states.  strict: also refuse code that would otherwise only get "
-             "a warning, except in a rollback.  warn: refuse nothing.  Any "
+             "a warning, although a rollback is refused only if it lacks a "
+             "type.  warn: refuse nothing.  Any "
              "other word acts as check, and the node logs a warning."},
     {HTI_END_OF_OWN_SECTION},
 };
