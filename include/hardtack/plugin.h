@@ -20,9 +20,10 @@ typedef struct ht_plugin {
     unsigned abi;
     /* The plugin's name in log lines. */
     const char *name;
-    /* Starts the plugin, typically by spawning actors and joining groups.  If
-     * the plugin was loaded with --load PATH:TEXT, args is TEXT; otherwise it
-     * is "".  Returning an error prevents the program from starting. */
+    /* Starts the plugin, typically by spawning actors and joining groups.
+     * `args` is the TEXT of --load PATH:TEXT, or the `args` setting in the
+     * plugin's section, or "" if there is neither.  Returning an error prevents
+     * the program from starting. */
     ht_err (*start)(ht_node *node, const char *args);
     /* Runs at shutdown, after every actor has ended.  It may be NULL. */
     void (*stop)(void);
