@@ -59,11 +59,11 @@ void hti_spans_fini(struct hti_spans *spans)
 #define AT(field) offsetof(struct hti_spans, field), NULL
 
 static const ht_metric metrics[] = {
-    {"hardtack_spans_queued", "Spans waiting to be exported.", HT_GAUGE,
+    {"hardtack_spans_queued", "Trace spans waiting to be exported.", HT_GAUGE,
      AT(queued_count)},
     {"hardtack_spans_dropped_total",
-     "Spans dropped because too many were waiting to be exported.", HT_COUNTER,
-     AT(dropped)},
+     "Trace spans dropped because too many were waiting to be exported.",
+     HT_COUNTER, AT(dropped)},
     {"hardtack_calls_slow_total",
      "Calls that took longer than the slow_call setting.", HT_COUNTER,
      AT(slow)},

@@ -71,30 +71,27 @@ struct memory_row {
     uint64_t links, spare;
 };
 
+#define MEMORY_HELP                                                            \
+    "Estimated memory use by category, based on object counts.  `directory` "  \
+    "is the registry of names and groups, `links` covers the links to other "  \
+    "nodes, and `spare` is freed memory that is cached for reuse."
+
 static const ht_metric memory_table[] = {
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, runtime.actors), "kind=\"actors\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, runtime.mailboxes), "kind=\"mailboxes\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, runtime.calls), "kind=\"calls\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, runtime.timers), "kind=\"timers\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, runtime.stacks), "kind=\"stacks\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, runtime.directory), "kind=\"directory\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, links), "kind=\"links\""},
-    {"hardtack_memory_bytes",
-     "Memory use by kind, estimated from object counts.", HT_GAUGE,
+    {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,
      offsetof(struct memory_row, spare), "kind=\"spare\""},
 };
 

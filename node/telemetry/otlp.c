@@ -195,10 +195,11 @@ static void *run(void *arg)
 #define AT(field) offsetof(struct hti_otlp, field), NULL
 
 static const ht_metric metrics[] = {
-    {"hardtack_spans_exported_total", "Spans that the collector accepted.",
-     HT_COUNTER, AT(exported)},
+    {"hardtack_spans_exported_total",
+     "Trace spans that the collector accepted.", HT_COUNTER, AT(exported)},
     {"hardtack_spans_rejected_total",
-     "Spans that the collector did not accept.", HT_COUNTER, AT(rejected)},
+     "Trace spans that the collector did not accept.", HT_COUNTER,
+     AT(rejected)},
 };
 
 static void otlp_free(struct hti_otlp *o)

@@ -57,8 +57,8 @@ static const ht_metric metrics[] = {
      "Index of the last applied entry of the store's log in PostgreSQL.",
      HT_GAUGE, AT(applied)},
     {"hardtack_store_postgres_snapshot_index",
-     "Index of the last log entry that the store's snapshot in PostgreSQL "
-     "covers.",
+     "Index of the last log entry covered by the store's snapshot in "
+     "PostgreSQL.",
      HT_GAUGE, AT(saved)},
     {"hardtack_store_postgres_polls_total",
      "Statements that only read the store's log in PostgreSQL.", HT_COUNTER,
@@ -70,8 +70,9 @@ static const ht_metric metrics[] = {
      "Failed statements and connections for the store's log in PostgreSQL.",
      HT_COUNTER, AT(failures)},
     {"hardtack_store_postgres_losses_total",
-     "Times that the database was rolled back to an earlier state.", HT_COUNTER,
-     AT(losses)},
+     "Number of times this node found that the database had lost entries from "
+     "the store's log, for example after a restore or a failover.",
+     HT_COUNTER, AT(losses)},
 };
 
 static void read_metrics(ht_metric_rows *rows, void *arg)
