@@ -212,8 +212,8 @@ static const ht_setting options[] = {
              "crash in the plugin does not end the node."},
     {.name = "watch",
      CLI_OPTION(BOOL, start, watch),
-     .help = "Like --isolate, but also upgrade each subprocess whenever its "
-             "file changes."},
+     .help = "Like --isolate, but also upgrade each subprocess whenever the "
+             "file that contains its code changes."},
     {.name = "watchdog",
      CLI_OPTION(TEXT, start, watchdog),
      .value = "TIME",
@@ -233,18 +233,21 @@ static const ht_setting options[] = {
 const struct command start_commands[] = {
     {.name = "start",
      .help = "Run a node until it receives SIGTERM.  SIGTERM or SIGINT drains "
-             "the node, and a second such signal ends it immediately.  SIGHUP "
-             "reloads the cookies, certificates, access rules, log settings, "
-             "peers and subprocesses.  If the reloaded file contains a "
-             "mistake, the node logs it and changes nothing."
+             "the node, and a second such signal ends it immediately.\n\n"
+             "On SIGHUP, the node rereads its configuration file, and applies "
+             "any changes to the cookies, certificates, access rules, log "
+             "settings and peers.  It also starts, stops or upgrades "
+             "subprocesses to match the file.  If the file contains an error, "
+             "the node logs the error and keeps its current settings."
              "\vThe log goes to standard error.  The node is ready when it "
              "logs HT-NODE-READY.\n\n"
              "Without --config, the node reads the file named by "
              "$HARDTACK_CONFIG.  If that is not set, it reads the first of "
              "these files that exists: $XDG_CONFIG_HOME/hardtack/hardtack.conf "
-             "(by default under ~/.config), then " SYSTEM_CONFIG
-             ".  Options override the file.  The settings that "
-             "hardtack.conf(5) marks with an option can be given here too.",
+             "(by default under ~/.config), then " SYSTEM_CONFIG ".\n\n"
+             "Some settings can also be given as command-line options, which "
+             "override the file.  See hardtack.conf(5) for the names of these "
+             "options.",
      .run = run,
      .check = check,
      .in = &given,

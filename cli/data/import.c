@@ -51,13 +51,13 @@ const ht_setting data_import_options[] = {
      .help = "Overwrite existing entities whose data differs."},
     {.name = "raw",
      CLI_OPTION(BOOL, data_given, raw),
-     .help = "Accept only a raw export.  Without this option, the format is "
-             "detected from the first line."},
+     .help = "Accept only the output of `export --raw`.  Without this option, "
+             "the format is detected from the first line."},
     {.name = "literal",
      CLI_OPTION(BOOL, data_given, literal),
-     .help = "Read [] as an empty list and null as None.  Without this option, "
-             "both set a Python attribute to its default, which is what they "
-             "mean in an export."},
+     .help = "For entities written in Python: import [] as an empty list, and "
+             "null as None.  Normally, [] and null mean that the attribute has "
+             "its default value, as they do in an exported file."},
     {.name = NULL}};
 
 /* Writes the entities that precede the current line, and then reports that line

@@ -6,8 +6,11 @@
 const ht_setting data_resume_options[] = {
     {.name = "force",
      CLI_OPTION(BOOL, data_given, force),
-     .help = "Resume even if an import is unfinished or missing.  Entities "
-             "that have not been imported lose their data."},
+     .help = "Resume even if the type's data has not been fully imported.  "
+             "Normally, the command fails if a raw import is unfinished, or if "
+             "you have switched the type to a different storage without "
+             "importing a complete export into it.  With this option, any "
+             "entities that have not been imported lose their data."},
     {.name = NULL}};
 
 /* Polls until the node reports the entity type as paused or resumed, according

@@ -312,7 +312,8 @@ static const ht_setting options[] = {
      .value = "PATTERN",
      .help = "List only the actors whose name, label or child id matches this "
              "shell pattern, such as 'session*'.  With --tree, their ancestors "
-             "are listed too."},
+             "are listed too.  A child id is the name by which a supervisor "
+             "knows one of its children."},
     {.name = "refused",
      CLI_OPTION(BOOL, actors, refused),
      .help = "List only the senders that have had a cast refused because a "
@@ -322,7 +323,9 @@ static const ht_setting options[] = {
 const struct command actors_commands[] = {
     {.name = "actors",
      .help = "List a node's actors, and what they are waiting for."
-             "\vText in parentheses is an actor's label.",
+             "\vIf an actor has a label, it is shown in parentheses.  A label "
+             "is a short description, such as \"session alice\", that is set "
+             "with ht_set_label().  Unlike a name, it need not be unique.",
      .run = run_actors,
      .in = &given,
      .timeout_ms = 5000,

@@ -189,7 +189,8 @@ static const ht_setting stop_options[] = {
      CLI_OPTION(BOOL, inspect, kill),
      .help =
          "Kill the actor, as ht_kill() does.  This interrupts any call that it "
-         "is waiting for, and ends linked actors that do not trap exits."},
+         "is waiting for.  Linked actors end too, unless they have chosen to "
+         "receive an event instead (see ht_trap_exit())."},
     WAIT_OPTION("How long to wait for the actor to end."),
     {.name = NULL}};
 

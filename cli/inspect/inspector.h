@@ -22,10 +22,11 @@ struct subject {
 
 /* The help text for the TARGET argument, which subject_find() parses. */
 #define SUBJECT_HELP                                                           \
-    "TARGET is a target as described for `hardtack call`, or a label that "    \
-    "only one actor has.  If it is an entity, the entity must be awake.  "     \
-    "Only administrators may use this command, and each use is logged.  The "  \
-    "command refuses system actors."
+    "See `hardtack call` for the forms of TARGET.  You can also identify an "  \
+    "actor by its label, as shown by `hardtack actors`, if that label is "     \
+    "unique.  If the target is an entity, it must be awake.  This command "    \
+    "does not work on system actors.  Only administrators may use it, and "    \
+    "each use is logged."
 
 /* Finds the actor that `text` refers to, and fills in *ret_subject.  `text` is
  * either a target, as for `hardtack call`, or an actor's label.  Prints any

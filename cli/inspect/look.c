@@ -419,9 +419,10 @@ static const ht_setting ping_options[] = {{.name = "count",
 static const ht_setting status_options[] = {
     {.name = "check",
      CLI_OPTION(BOOL, look, check),
-     .help = "Exit with status 1 unless the node is ready.  A node that uses a "
-             "store must also be able to reach a leader now and, if it is a "
-             "member, must have caught up."},
+     .help =
+         "Exit with status 1 unless the node is ready.  A node that uses a "
+         "store passes this check only if it can reach the store's leader.  "
+         "A member of the store must also have caught up with the leader."},
     {.name = NULL}};
 static const ht_setting groups_options[] = {
     {.name = "scope",
@@ -433,7 +434,7 @@ static const ht_setting connect_options[] = {
     {.name = "name",
      CLI_OPTION(TEXT, link, name),
      .value = "NAME@HOST",
-     .help = "Refuse the peer unless it has this name."},
+     .help = "Connect only if the peer has this name."},
     {.name = "with",
      CLI_OPTION(WORD, link, encryption),
      .words = HTI_ENCRYPTION_WORDS,
@@ -472,7 +473,7 @@ const struct command look_commands[] = {
      .run = run_nodes,
      AT_A_NODE},
     {.name = "groups",
-     .help = "List the process groups that a node knows, and their members.",
+     .help = "List the groups that a node knows about, and their members.",
      .run = run_groups,
      .in = &given,
      .timeout_ms = 5000,

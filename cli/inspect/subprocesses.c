@@ -605,13 +605,14 @@ static const ht_setting upgrade_options[] = {
     ALL_OPTION,
     {.name = "strict",
      CLI_OPTION(BOOL, subprocesses, strict),
-     .help = "Fail and keep the old process if an actor that should be carried "
-             "over to the new one cannot be."},
+     .help = "Fail, and keep the old process, if an actor that is meant to "
+             "survive the upgrade cannot be carried over to the new process."},
     {.name = "check",
      CLI_OPTION(BOOL, subprocesses, check),
-     .help = "Do a dry run: only print the warnings and refusals that the new "
-             "code would get for its stored types.  The new code is started "
-             "and then stopped, and cannot receive or send messages."},
+     .help = "Do a dry run: check whether the new code is compatible with the "
+             "entities that are already stored, and print any warnings and "
+             "errors.  The new code is started and then stopped, and cannot "
+             "send or receive messages."},
     {.name = NULL}};
 
 #define COMMON .check = check_name, .in = &given, .timeout_ms = 5000, .most = 1
@@ -620,22 +621,26 @@ const struct command subprocess_commands[] = {
     {.name = "subprocesses",
      .help = "List a node's subprocesses.  With NAME, also print the last ten "
              "crashes of that subprocess, with their backtraces."
-             "\vThe CODE column shows the start of the file's SHA-256 hash, "
-             "and BEFORE shows the code that a rollback would return to.",
+             "\vThe CODE column identifies the current version of each "
+             "subprocess.  It shows the first digits of the SHA-256 hash of "
+             "the plugin, program or script.  BEFORE shows the hash of the "
+             "version that a rollback would restore.",
      .run = run_list,
      .options = options,
      .arguments = "[NAME]",
      COMMON},
     {.name = "upgrade",
-     .help = "Replace the code of a running subprocess.  The node rereads the "
-             "configured file, and the command waits until the new code has "
-             "passed its probation."
-             "\vIf the new code does not start, nothing changes.  If it "
-             "crashes during probation, it is rolled back if possible.  In "
-             "both cases, the command fails.\n\n"
-             "With --all, the file must be identical on every node that has "
-             "the subprocess.  If the upgrade fails on one node, the nodes "
-             "that were already upgraded are rolled back too.",
+     .help =
+         "Replace the code of a running subprocess.  The node reloads the "
+         "subprocess's plugin, program or script from disk.  The new code "
+         "then runs for a probation period, and the command waits until "
+         "that period has ended."
+         "\vIf the new code does not start, nothing changes.  If it "
+         "crashes during probation, it is rolled back if possible.  In "
+         "both cases, the command fails.\n\n"
+         "With --all, the new code must be identical on every node that has "
+         "the subprocess.  If the upgrade fails on one node, the nodes "
+         "that were already upgraded are rolled back too.",
      .run = run_upgrade,
      .options = upgrade_options,
      .arguments = "NAME",
@@ -644,7 +649,8 @@ const struct command subprocess_commands[] = {
     {.name = "rollback",
      .help =
          "Return a subprocess to its previous version.  The node uses its own "
-         "copy of that version, and does not change the configured file.",
+         "saved copy of that version, and leaves the plugin, program or script "
+         "on disk unchanged.",
      .run = run_rollback,
      .options = options,
      .arguments = "NAME",

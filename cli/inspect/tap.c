@@ -285,7 +285,8 @@ const struct command tap_commands[] = {
      .help = "Print casts and calls as an actor takes them from its mailbox."
              "\vThe actor never waits for the tap, so if messages arrive too "
              "quickly, some are skipped and counted.  Times are in UTC.  The "
-             "command also stops when the actor ends.\n\n" SUBJECT_HELP,
+             "command stops when it reaches the limit set by --count or --for, "
+             "or when the actor ends.\n\n" SUBJECT_HELP,
      .run = run_tap,
      .in = &given,
      .timeout_ms = 5000,

@@ -505,7 +505,7 @@ const struct command top_commands[] = {
     {.name = "top",
      .help = "Show a live view of a node and its peers.  With --json, each "
              "snapshot is printed as one line."
-             "\vThe keys are:\n\n"
+             "\vUse these keys to control the view:\n\n"
              "    q         quit\n"
              "    up, down  select an actor\n"
              "    Enter     show that actor, as hardtack inspect does\n"

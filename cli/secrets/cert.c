@@ -466,11 +466,11 @@ static int check_node(void *arg)
     {                                                                          \
         .name = "days", CLI_OPTION(COUNT, cert, days), .min = 1,               \
         .max = DAYS_MAX, .otherwise = standard,                                \
-        .help = "The number of days for which the certificate is valid."       \
+        .help = "How many days the certificate is valid for."                  \
     }
 static const ht_setting ca_options[] = {DAYS("3650"), {.name = NULL}};
 static const ht_setting node_options[] = {
-    DAYS("825, but never past the authority's expiry"),
+    DAYS("825"),
     {.name = "san",
      CLI_OPTION(LIST, cert, sans),
      .value = "HOST",
@@ -481,7 +481,7 @@ static const ht_setting node_options[] = {
 static const struct command commands[] = {
     {.name = "ca",
      .help = "Create a certificate authority in DIR/ca.pem and DIR/ca.key.  "
-             "Keep ca.key on a machine that runs no node.",
+             "Keep ca.key on a machine that does not run a node.",
      .run = make_ca,
      .in = &given,
      .arguments = "DIR",
@@ -489,8 +489,10 @@ static const struct command commands[] = {
      .most = 1,
      .options = ca_options},
     {.name = "node",
-     .help = "Create a node's certificate in DIR/NAME@HOST.pem and .key.  It "
-             "is signed by the authority in DIR.",
+     .help = "Create a certificate and a private key for a node.  They are "
+             "written to DIR/NAME@HOST.pem and DIR/NAME@HOST.key.  The "
+             "certificate is signed by the authority in DIR, and expires no "
+             "later than the authority's own certificate.",
      .run = make_node,
      .check = check_node,
      .in = &given,

@@ -212,7 +212,8 @@ static int check_issue(void *arg)
     {                                                                          \
         .name = "key-file", CLI_OPTION(TEXT, token, key_file),                 \
         .value = "FILE",                                                       \
-        .help = "The file that contains the gateways' token key."              \
+        .help = "The file that contains the gateways' token key, as created "  \
+                "by `hardtack token key`."                                     \
     }
 static const ht_setting issue_options[] = {
     KEY_FILE,

@@ -558,29 +558,35 @@ static const ht_setting send_options[] = {
 
 const struct command message_commands[] = {
     {.name = "call",
-     .help = "Call an actor, and print its reply."
-             "\vTARGET has one of these forms:\n\n"
-             "    NAME            an actor on the node that you ask, or\n"
-             "                    failing that, on another node\n"
-             "    :NAME           an actor on the node that you ask\n"
-             "    NODE@HOST:NAME  an actor on the given node\n"
-             "    NODE:NAME       the same, if only one node is called NODE\n"
-             "    global:NAME     the holder of a global name\n"
-             "    TYPE/ID         an entity\n"
-             "    group:GROUP     one member of a group, round-robin\n\n"
-             "It can also be a ref, \"<NODE@HOST.INCARNATION.PID>\", as "
-             "printed by `hardtack actors`.  If an actor's name matches the "
-             "whole text, that actor takes precedence over TYPE/ID, :NAME, "
-             "NODE:NAME and global:NAME.\n\n"
-             "JSON is the method's message as the service describes it, such "
-             "as '{\"a\": 10, \"b\": 5}'.  If you omit it, an empty message is "
-             "sent.  Write bytes in base64, and enums as names or numbers.  "
-             "You may write 64-bit numbers as strings.\n\n"
-             "For a C actor or an Erlang process, JSON can be an array of the "
-             "arguments in order: add '[5]' sends {add, 5}.  Strings are sent "
-             "as binaries.  The reply is printed as an Erlang term if it is "
-             "one, and otherwise as text or in hexadecimal.\n\n"
-             "With --raw, the reply is always printed in hexadecimal.",
+     .help =
+         "Call an actor, and print its reply."
+         "\vTARGET has one of these forms:\n\n"
+         "    NAME            an actor on the node that you ask, or\n"
+         "                    failing that, on another node\n"
+         "    :NAME           an actor on the node that you ask\n"
+         "    NODE@HOST:NAME  an actor on the given node\n"
+         "    NODE:NAME       the same, if only one node is called NODE\n"
+         "    global:NAME     the holder of a global name\n"
+         "    TYPE/ID         an entity\n"
+         "    group:GROUP     one member of a group, round-robin\n\n"
+         "TARGET can also be a ref, \"<NODE@HOST.INCARNATION.PID>\", as "
+         "printed by `hardtack actors`.\n\n"
+         "An actor's name may itself contain a slash or a colon.  If an "
+         "actor is named exactly TARGET, the message goes to that actor, "
+         "even if TARGET looks like TYPE/ID, :NAME, NODE:NAME or "
+         "global:NAME.\n\n"
+         "For an actor with a typed service, JSON is an object with the "
+         "fields of the method's request, such as '{\"a\": 10, \"b\": 5}'.  "
+         "If you omit it, an empty request is sent.  Write bytes in "
+         "base64, and enums as names or numbers.  You may write 64-bit "
+         "numbers as strings.\n\n"
+         "For an Erlang process, or an actor without a typed service, JSON "
+         "can be an array of positional arguments.  For example, "
+         "`hardtack call counter add '[5]'` sends an Erlang process the "
+         "term {add, 5}.  Strings are sent as Erlang binaries.  The reply "
+         "is printed as an Erlang term if it is one, and otherwise as text "
+         "or in hexadecimal.\n\n"
+         "With --raw, the reply is always printed in hexadecimal.",
      .run = run_call,
      TO_AN_ACTOR,
      .options = call_options},
@@ -603,7 +609,7 @@ const struct command message_commands[] = {
     {.name = "trace",
      .help =
          "Call an actor, and show the call's path through the cluster.  "
-         "You do not need a collector or any settings."
+         "This works without a trace collector, and needs no configuration."
          "\vSee `hardtack call` for TARGET, JSON and the format of the "
          "reply.  A method that has no reply is sent as a cast.\n\n"
          "Each line of the trace is a call, a cast or a span from "

@@ -27,12 +27,10 @@ const ht_setting client_node_options[] = {
      OPTION(TEXT, address),
      .value = "ADDRESS",
      .otherwise =
-         "$HARDTACK_NODE, else the first live hardtack.sock in "
+         "$HARDTACK_NODE, or else the first live socket named hardtack.sock in "
          "$XDG_RUNTIME_DIR, /run/hardtack, /run/user/UID or /tmp/hardtack-UID",
      .help = "The node's address: unix:/PATH for its admin socket, or "
-             "HOST:PORT.  The search for a default socket skips /run/user/UID "
-             "and /tmp/hardtack-UID if $XDG_RUNTIME_DIR is a custom, writable "
-             "directory.  If $TMPDIR is set, it replaces /tmp."},
+             "HOST:PORT."},
     {.name = "cookie-file",
      OPTION(TEXT, cookie_file),
      .value = "FILE",
@@ -42,12 +40,12 @@ const ht_setting client_node_options[] = {
     {.name = "cluster",
      OPTION(TEXT, cluster),
      .value = "NAME",
-     .otherwise = "$HARDTACK_CLUSTER, else hardtack",
+     .otherwise = "$HARDTACK_CLUSTER, or else hardtack",
      .help = "The cluster's name, when connecting to HOST:PORT."},
     {.name = "node-name",
      OPTION(TEXT, name),
      .value = "NAME@HOST",
-     .help = "Refuse the node unless it has this name."},
+     .help = "Connect only if the node has this name."},
     {.name = "encryption",
      OPTION(WORD, encryption),
      .words = HTI_ENCRYPTION_WORDS,
@@ -72,9 +70,10 @@ const ht_setting client_output_options[] = {
     {.name = "timeout",
      .option = "t",
      OPTION(MS, timeout_ms),
-     .otherwise = "5s, but 30s for backup, and 1m for changes to a Raft group "
-                  "and for entities export, import, sql, rewrite, delete, "
-                  "purge, pause and resume",
+     .otherwise = "5s for most commands; 30s for `backup`; 1m for commands "
+                  "that change a Raft group, and for the `entities` "
+                  "subcommands `export`, `import`, `sql`, `rewrite`, `delete`, "
+                  "`purge`, `pause` and `resume`",
      .help = "How long to wait for a reply, such as 500ms, 5s or 1m."},
     {.name = "verbose",
      OPTION(BOOL, verbose),

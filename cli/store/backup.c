@@ -265,10 +265,11 @@ const struct command backup_commands[] = {
      .help = "Back up the store to a new file, through any node.  The backup "
              "is a point-in-time copy, and includes every write that was "
              "acknowledged before the command started.  The file appears only "
-             "once it is complete, and has mode 0600.  You must be an "
-             "administrator of the node.  If that node is not a member of the "
-             "store, it must in turn be an administrator of a member.  To "
-             "restore the backup, use `hardtack raft restore`.",
+             "once it is complete, and has mode 0600.  To restore the backup, "
+             "use `hardtack raft restore`."
+             "\vYou need administrator rights on the node that you ask.  If "
+             "that node is not a member of the store, it fetches the backup "
+             "from a member, so it needs administrator rights on that member.",
      .run = run,
      .check = check,
      .in = &given,
