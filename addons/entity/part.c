@@ -15,7 +15,8 @@ static const ht_section sections[] = {
      .settings = hte_settings,
      .help = "Entities are actors with persistent state, which the cluster "
              "places on its nodes and wakes on demand; see docs/entities.md.  "
-             "Every node can call them, and plugins host their types."},
+             "Any node can call an entity.  A node hosts the entity types that "
+             "its plugins and subprocesses provide."},
     {.name = NULL},
 };
 

@@ -52,11 +52,12 @@ const ht_setting hte_settings[] = {
      FIELD(TEXT, changes),
      .words = "check strict warn",
      .standard_text = "check",
-     .help = "How strictly new code is checked against stored states: check, "
-             "strict or warn.  check: refuse code that would misread the "
-             "states.  strict: also refuse code that would otherwise only get "
-             "a warning, although a rollback is refused only if it lacks a "
-             "type.  warn: refuse nothing.  Any "
-             "other word acts as check, and the node logs a warning."},
+     .help =
+         "How strictly new code is checked against stored states: check, "
+         "strict or warn.  `check` refuses code that would misread the states, "
+         "and warns about other risky changes.  `strict` refuses those changes "
+         "too, but allows a rollback unless it would remove one of a "
+         "subprocess's entity types.  `warn` only warns, and refuses nothing.  "
+         "Any other value is treated as `check`, and the node logs a warning."},
     {HTI_END_OF_OWN_SECTION},
 };

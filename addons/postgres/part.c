@@ -49,7 +49,7 @@ static const ht_setting settings[] = {
      .otherwise = "none",
      .example = "order, cart",
      .help = "The entity types whose states are stored in this database.  "
-             "Their code must not specify a storage of its own."},
+             "These types must not specify their own storage in code."},
     {.name = "json",
      FIELD(BOOL, json),
      .help = "Also keep a jsonb copy of each state in the hardtack_state "

@@ -32,8 +32,8 @@
  *   {HTI_SECTION_ALIAS("allow", "claim", "clients")}, */
 #define HTI_SECTION_ALIAS(alias, with, of)                                     \
     .name = (alias),                                                           \
-    .help = "An [" alias "] section that contains " with                       \
-            " is treated as a [" of "] section.",                              \
+    .help = "An [" alias "] section that has the `" with                       \
+            "` setting is treated as a [" of "] section.",                     \
     .settings = (const ht_setting[])                                           \
     {                                                                          \
         {HTI_ALIAS(with, of)},                                                 \

@@ -95,9 +95,11 @@ const ht_setting gw_issuer_settings[] = {
      HTI_LITERAL,
      .otherwise = "none",
      .example = "staff-",
-     .help =
-         "A prefix added to the user name and to each claim in this issuer's "
-         "tokens.  If there are several issuers, each one needs a prefix."},
+     .help = "A prefix added to the user name and to the name of each claim in "
+             "this issuer's tokens.  With `staff-`, the user alice becomes "
+             "staff-alice, and a [clients] section matches the claim "
+             "groups=ops as staff-groups=ops.  If there are several issuers, "
+             "each one needs a prefix."},
     {.name = "refresh",
      ISSUER(MS, refresh_ms),
      .standard = 300000,

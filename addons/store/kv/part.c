@@ -36,8 +36,10 @@ const ht_setting hts_kv_settings[] = {
      .option = "kv-members",
      .help = "The nodes that hold the store's replicas.  Give all of them the "
              "same list.  They create the store once they are all running with "
-             "empty directories, and they replace a member that has lost its "
-             "directory.  This setting cannot be combined with `bootstrap`."},
+             "empty directories.  If one of them later restarts with an empty "
+             "directory, the leader adds it again as a new member, and it "
+             "receives a fresh copy of the data.  This setting cannot be "
+             "combined with `bootstrap`."},
     {.name = "postgres",
      KV(TEXT, postgres),
      .value = "LABEL",
@@ -54,12 +56,11 @@ const ht_setting hts_kv_settings[] = {
      .otherwise =
          "4GiB, or half of the machine's or container's memory if that is less",
      .example = "4GiB",
-     .help =
-         "The maximum amount of memory for keys, values and leases.  A small "
-         "key takes about 200 bytes more than its text.  The leader's setting "
-         "applies to the whole store.  Locks, global names and the records of "
-         "who owns entities may also use a reserve beyond this limit.  The "
-         "reserve is a sixteenth of the limit, but at least 4 MiB."},
+     .help = "The maximum amount of memory for keys, values and leases.  Each "
+             "small key has about 200 bytes of overhead.  The leader's setting "
+             "applies to the whole store.  Locks, global names and entity "
+             "ownership records may also use a reserve beyond this limit.  The "
+             "reserve is a sixteenth of the limit, but at least 4 MiB."},
     {.name = "leases",
      KV(COUNT, leases_max),
      .standard = 100000,

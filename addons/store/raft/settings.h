@@ -39,12 +39,14 @@
          .value = "FILE",                                                      \
          .example = "/etc/hardtack/kv-secret",                                 \
          .option = "kv-secret-file",                                           \
-         .help = "The secret for upgrading a store from before release "       \
-                 "0.1.0.  The members derive their shared secret from "        \
-                 "this file.  Create the file with `hardtack cookie -o "       \
-                 "FILE`, and give a copy to every member but to no other "     \
-                 "node.  The setting is needed for only one start, and "       \
-                 "has no effect on newer stores."},                            \
+         .help =                                                               \
+             "A file that is needed only to upgrade a store created before "   \
+             "release 0.1.0.  Such a store has no secret with which its "      \
+             "members can authenticate each other, so they derive one from "   \
+             "this file.  Create the file with `hardtack cookie -o FILE`, "    \
+             "and give a copy to every member but to no other node.  The "     \
+             "setting is needed only for the first start after the upgrade, "  \
+             "and has no effect on newer stores."},                            \
         {.name = "heartbeat",                                                  \
          HTS_RAFT_SETTING(config, MS, heartbeat_ms),                           \
          .standard = 100,                                                      \
@@ -64,19 +66,22 @@
          .help = "The size of each file of the Raft log."},                    \
         {.name = "snapshot_entries",                                           \
          HTS_RAFT_SETTING(config, COUNT, snapshot_after_entries),              \
-         .otherwise =                                                          \
-             "100000, or more until the log is as large as the last snapshot", \
+         .otherwise = "100000",                                                \
          .example = "100000",                                                  \
          .help = "Take a snapshot when the log has grown by this many "        \
-                 "entries."},                                                  \
+                 "entries.  If you leave this unset, the member also waits "   \
+                 "until the log is as large as the last snapshot, provided "   \
+                 "that it has enough memory and disk space."},                 \
         {.name = "snapshot_bytes",                                             \
          HTS_RAFT_SETTING(config, BYTES, snapshot_after_bytes),                \
-         .otherwise = "the smallest of 64MiB, 1/16 of the memory and 1/16 of " \
-                      "the directory's file system, or more until the log is " \
-                      "as large as the last snapshot",                         \
+         .otherwise =                                                          \
+             "64MiB, 1/16 of the machine's or container's memory, or 1/16 of " \
+             "the directory's file system, whichever is smallest",             \
          .example = "64MiB",                                                   \
-         .help = "Take a snapshot when the log has grown by this many "        \
-                 "bytes."},                                                    \
+         .help = "Take a snapshot when the log has grown by this many bytes. " \
+                 " If you leave this unset, the member also waits until the "  \
+                 "log is as large as the last snapshot, provided that it has " \
+                 "enough memory and disk space."},                             \
     {                                                                          \
         .name = "trailing_entries",                                            \
         HTS_RAFT_SETTING(config, COUNT, trailing_entries), .standard = 10000,  \
