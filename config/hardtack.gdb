@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Adds the `hardtack-waiting` command to gdb, which prints a backtrace for each
+# Defines the gdb command `hardtack-waiting`, which prints a backtrace for each
 # waiting actor.  These actors are suspended on separate stacks, so they do not
 # appear in any thread's backtrace.  The command does not modify the process, and
 # also works on a core file.  It needs Hardtack's debug information, and supports
@@ -42,7 +42,7 @@ class Switch(gdb.unwinder.Unwinder):
 
 
 class Waiting(gdb.Command):
-    """Print the backtrace of each Hardtack actor that waits."""
+    """Print a backtrace for each waiting Hardtack actor."""
 
     def __init__(self):
         super().__init__("hardtack-waiting", gdb.COMMAND_STACK)

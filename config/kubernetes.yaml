@@ -55,17 +55,18 @@ data:
     claim = role=metrics
     targets = hardtack.metrics
 
-    # The pods in `members` create the store, and replace a member that loses its volume.
-    # Any additional replicas use the store but keep no copy of it.
+    # The pods listed in `members` create the store.  If one of them loses its volume, it
+    # rejoins automatically and receives a fresh copy of the data.  Any additional pods use
+    # the store but keep no copy of it.
     [kv]
     directory = /var/lib/hardtack/kv
     members = node@hardtack-0, node@hardtack-1, node@hardtack-2
     bytes = 256MiB
 
     # Run your code in a subprocess, so that a crash does not take down the pod; see
-    # docs/subprocesses.md.  If the container reaches its memory limit, Kubernetes may
-    # kill all of its processes.  That limit therefore allows for twice the `memory` set
-    # here, because the old and new subprocess overlap during an upgrade.
+    # docs/subprocesses.md.  The old and new subprocesses overlap during an upgrade, so the
+    # container's memory limit leaves room for twice the `memory` set here.  If the
+    # container reaches its limit, Kubernetes may kill all of its processes.
     #[subprocess shop]
     #plugin = /usr/lib/shop/shop.so
     #memory = 128MiB
@@ -125,9 +126,10 @@ spec:
             capabilities:
               drop: [ALL]
           # A node chooses its number of threads from the CPU limit.  The memory limit allows
-          # 272 MiB for the store and its reserve, 288 MiB for the store's log, history and
-          # snapshots, 256 MiB for the subprocess, 32 MiB for the gateway's sessions, and
-          # 176 MiB for the rest of the node.
+          # 256 MiB for the store's data (`bytes` in [kv]), 16 MiB that the store reserves for
+          # locks, names and entity ownership, 288 MiB for its log, history and snapshots,
+          # 256 MiB for the subprocess, 32 MiB for the gateway's sessions, and 176 MiB for the
+          # rest of the node.
           resources:
             requests:
               cpu: 500m
@@ -160,7 +162,7 @@ spec:
               path: /readyz?strict
               port: 8080
             # Evictions ignore minReadySeconds, as do rollouts of a Parallel StatefulSet in older
-            # Kubernetes releases.  Both respect this delay, so the 35 s are repeated here.
+            # Kubernetes releases.  Both do wait for readiness, so the same delay is also set here.
             initialDelaySeconds: 35
           livenessProbe:
             httpGet:
