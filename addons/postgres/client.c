@@ -24,8 +24,8 @@ static const ht_metric metrics[] = {
      "Statements sent, each of which carries a batch of requests.", HT_COUNTER,
      AT(batches), NULL},
     {"hardtack_postgres_alone_total",
-     "Requests that were retried individually, rather than in a batch, after "
-     "an earlier attempt failed.",
+     "Requests that were run individually because their batch, or a recent "
+     "request for the same entity, had failed.",
      HT_COUNTER, AT(alone), NULL},
     {"hardtack_postgres_failures_total", "Failed statements and connections.",
      HT_COUNTER, AT(failures), NULL},

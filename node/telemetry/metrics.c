@@ -74,7 +74,7 @@ struct memory_row {
 #define MEMORY_HELP                                                            \
     "Estimated memory use by category, based on object counts.  `directory` "  \
     "is the registry of names and groups, `links` covers the links to other "  \
-    "nodes, and `spare` is freed memory that is cached for reuse."
+    "nodes, and `spare` is memory from large messages that is kept for reuse."
 
 static const ht_metric memory_table[] = {
     {"hardtack_memory_bytes", MEMORY_HELP, HT_GAUGE,

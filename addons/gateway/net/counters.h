@@ -14,8 +14,8 @@
     "Connections and WebSocket upgrades refused.  `connections` and "          \
     "`address` are the overall and per-address connection limits.  `name` "    \
     "and `origin` mean that the Host or Origin header was not allowed.  "      \
-    "`handshake` means that the first request was invalid or late, and `tls` " \
-    "that the TLS handshake failed."
+    "`handshake` means that the first request was invalid or late, or that "   \
+    "HTTP/2 headers timed out.  `tls` means that the TLS handshake failed."
 #define GW_CONNECTIONS_CLOSED_HELP                                             \
     "Connections closed by the gateway.  A `crowded` connection was evicted "  \
     "to make room for others.  `slow` means that the client did not read "     \
