@@ -159,11 +159,11 @@ static void range(FILE *out, const ht_setting *s, char end)
     char buf[64], max[64];
 
     if (s->min != 0 && s->max != 0) {
-        fprintf(out, "From %s to %s.%c",
+        fprintf(out, "Range: %s to %s.%c",
                 hti_setting_print(s, s->min, buf, sizeof(buf)),
                 hti_setting_print(s, s->max, max, sizeof(max)), end);
     } else if (s->min != 0 || s->max != 0) {
-        fprintf(out, "At %s %s.%c", s->min != 0 ? "least" : "most",
+        fprintf(out, "%s: %s.%c", s->min != 0 ? "Minimum" : "Maximum",
                 hti_setting_print(s, s->min + s->max, buf, sizeof(buf)), end);
     }
 }
@@ -500,11 +500,11 @@ static void page_of_settings(FILE *out)
     mdoc_part(out, man, ".Sh EXAMPLES", "\n.Sh SEE ALSO");
     fputs("\n## Syntax\n", out);
     mdoc_part(out, man, ".Sh DESCRIPTION", "\n.\\\" settings:");
-    fputs("\nIn the tables below, *option* is the option of [`hardtack "
-          "start`](commands.md#hardtack-start) that overrides the setting, and "
-          "*reload* says whether a [reload](#reloading) applies a new value.  "
-          "A reload also rereads some files whose paths cannot change, such as "
-          "cookie files and certificates.\n",
+    fputs("\nIn the tables below, the *option* column gives the option of "
+          "[`hardtack start`](commands.md#hardtack-start) that overrides the "
+          "setting.  The *reload* column says whether a [reload](#reloading) "
+          "applies a new value.  For cookie files and most certificates, a "
+          "reload picks up new contents, but not a new path.\n",
           out);
     for (const ht_part *const *part = parts; *part != NULL; part++) {
         for (const ht_section *at = (*part)->sections; at->name != NULL; at++) {
