@@ -13,6 +13,9 @@ static struct {
     ht_err error;   /* every read fails with this, unless it is HT_OK */
     unsigned count; /* of the reads that have reached the storage */
     uint32_t limit; /* of the latest read */
+    bool hang;      /* reads get no answer until the test calls `done` */
+    ht_entity_done_fn done; /* of the latest read that hangs */
+    void *arg;
 } reads;
 
 static struct {
@@ -43,7 +46,10 @@ static void read_rows(void *storage,
 {
     reads.count++;
     reads.limit = range->limit;
-    if (reads.error != HT_OK) {
+    if (reads.hang) {
+        reads.done = done;
+        reads.arg = arg;
+    } else if (reads.error != HT_OK) {
         done(arg, reads.error, NULL, 0);
     } else {
         wrapped()->rows.read(storage, self, type, id, range, done, arg);
@@ -213,6 +219,61 @@ TEST(test_a_stream_survives_a_read_that_fails_until_its_calls_deadline)
     CHECK(!stream.ended && stream.page.last == 7);
     world_close(&stream);
     world_run(200);
+}
+
+/* Starts a call whose read fails, and lets the first retry hang. */
+static void begin_hanging_retry(uint32_t timeout_ms)
+{
+    reads.error = HT_EFAILED;
+    BEGIN_LIST(.timeout_ms = timeout_ms);
+    world_run(HTE_RETRY_MS / 2);
+    reads.hang = true;
+    world_run(HTE_RETRY_MS);
+    assert_int_equal(reads.count, 2);
+}
+
+/* A retry can take seconds to fail, for example while it connects to a database
+ * that is failing over. */
+TEST(test_a_stream_survives_a_retry_that_hangs_until_its_calls_deadline)
+{
+    static struct world_reader stream;
+
+    start_filled();
+    stream = (struct world_reader){.name = A};
+    world_open(0, &stream, FOLLOWING(.after = 0));
+    world_run(200);
+    begin_hanging_retry(5000);
+    CHECK_OK(end_of(last));
+    CHECK_ERR(pages.err, HT_ETIMEDOUT);
+    /* The storage's late answer is ignored. */
+    reads.done(reads.arg, HT_EFAILED, NULL, 0);
+    world_run(7000);
+    CHECK(!stream.ended && pages.failed == 1 && reads.count == 2);
+    world_close(&stream);
+    world_run(200);
+}
+
+TEST(test_a_slow_retry_that_ends_in_time_answers_its_call)
+{
+    start_filled();
+    begin_hanging_retry(5000);
+    world_run(2500);
+    CHECK(!last->ended && reads.count == 2);
+    reads.done(reads.arg, HT_OK, NULL, 0);
+    CHECK_OK(end_of(last));
+    CHECK(pages.good == 1 && pages.failed == 0);
+}
+
+TEST(test_a_retry_that_hangs_may_outlive_its_actor)
+{
+    start_filled();
+    begin_hanging_retry(5000);
+    CHECK_OK(ht_kill(world_node(0), reader));
+    CHECK_ERR(end_of(last), HT_EFAILED);
+    world_run(7000);
+    reads.done(reads.arg, HT_EFAILED, NULL, 0);
+    world_run(1000);
+    CHECK(pages.failed == 0 && reads.count == 2);
 }
 
 /* Fails all reads for `outage_ms`, and checks that a stream outlasts that. */

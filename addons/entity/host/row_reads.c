@@ -36,7 +36,7 @@ struct read {
     struct hte_entity *entity; /* NULL if the read was abandoned */
     struct hte_manager *manager;
     struct hte_io *io;
-    struct hte_timer pause; /* the delay before a retry */
+    struct hte_timer retry; /* runs from the first failure onward */
     uint64_t number;
     uint64_t until_ms; /* the read times out if still queued by then */
     size_t bytes;      /* estimated size while in flight, otherwise 0 */
@@ -54,7 +54,7 @@ static void read_free(struct read *read)
 {
     hte_queue_move(&read->link, NULL);
     hte_queue_move(&read->turn, NULL);
-    hte_timer_clear(read->manager, &read->pause);
+    hte_timer_clear(read->manager, &read->retry);
     hti_bytes_fini(&read->asked);
     free(read);
 }
@@ -124,15 +124,6 @@ static bool is_leaving(const struct hte_manager *manager)
     return manager->presence != HTE_STAYING;
 }
 
-/* Queues the read again when its retry delay has passed. */
-static void on_pause(struct hte_timer *timer)
-{
-    struct read *read = HTI_CONTAINER(timer, struct read, pause);
-
-    wait_for_turn(read);
-    hte_queue_move(&read->io->marked, &read->manager->marked_ios);
-}
-
 /* Returns whether a running call, cast or post of the entity is close to its
  * deadline.  The handler must then get the read's error while it can still
  * finish.  A handler that times out would end the actor, and all of the
@@ -151,20 +142,68 @@ static bool is_request_due(const struct hte_entity *e)
     return false;
 }
 
+static bool may_retry(const struct read *read)
+{
+    return hte_now(read->manager) < read->until_ms &&
+           !is_request_due(read->entity) && !is_leaving(read->manager);
+}
+
+/* Detaches a read in flight from its entity.  The read is freed when the
+ * storage answers. */
+static void abandon(struct read *read)
+{
+    read->entity = NULL;
+    hte_timer_clear(read->manager, &read->retry);
+    hti_bytes_fini(&read->asked);
+    hte_queue_move(&read->link, &read->manager->abandoned_reads);
+}
+
+/* Ends a read with HT_ETIMEDOUT, without waiting for an attempt in flight. */
+static void give_up(struct read *read)
+{
+    struct hte_entity *e = read->entity;
+
+    if (read->bytes == 0) {
+        finish(read, HT_ETIMEDOUT, NULL, 0);
+        return;
+    }
+    abandon(read);
+    if (e->shard != NULL) {
+        answer(e, read->number, HT_ETIMEDOUT, (ht_bytes){0});
+    }
+}
+
+/* Queues a paused read again.  The timer keeps firing while the retry is queued
+ * or in flight, because an attempt can take seconds to fail, for example while
+ * it connects to a database.  The read must give up on time even then. */
+static void on_retry_timer(struct hte_timer *timer)
+{
+    struct read *read = HTI_CONTAINER(timer, struct read, retry);
+
+    if (!may_retry(read)) {
+        give_up(read);
+        return;
+    }
+    if (read->turn.queue == &read->manager->paused_reads) {
+        wait_for_turn(read);
+        hte_queue_move(&read->io->marked, &read->manager->marked_ios);
+    }
+    hte_timer_set(read->manager, timer, HTE_RETRY_MS);
+}
+
 /* Schedules a retry of a failed read, so that a short outage of the storage
- * neither fails calls nor loses casts.  Ends the read with HT_ETIMEDOUT if
- * there is no time left, if the node is leaving, or if the timer cannot be
- * allocated. */
+ * neither fails calls nor loses casts.  Gives up if there is no time left, if
+ * the node is leaving, or if the timer cannot be allocated. */
 static void try_later(struct read *read)
 {
     read->bytes = 0;
-    read->pause.fire = on_pause;
-    if (hte_now(read->manager) < read->until_ms &&
-        !is_request_due(read->entity) && !is_leaving(read->manager)) {
-        hte_timer_set(read->manager, &read->pause, HTE_RETRY_MS);
+    read->retry.fire = on_retry_timer;
+    hte_timer_clear(read->manager, &read->retry);
+    if (may_retry(read)) {
+        hte_timer_set(read->manager, &read->retry, HTE_RETRY_MS);
     }
-    if (read->pause.id.id == 0) {
-        finish(read, HT_ETIMEDOUT, NULL, 0);
+    if (read->retry.id.id == 0) {
+        give_up(read);
     } else {
         hte_queue_move(&read->turn, &read->manager->paused_reads);
     }
@@ -309,11 +348,9 @@ void hte_row_reads_abandon(struct hte_entity *e)
 
         if (read->bytes == 0) {
             read_free(read);
-            continue;
+        } else {
+            abandon(read);
         }
-        read->entity = NULL;
-        hti_bytes_fini(&read->asked);
-        hte_queue_move(&read->link, &e->manager->abandoned_reads);
     }
 }
 
