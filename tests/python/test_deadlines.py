@@ -99,6 +99,24 @@ class LateTimeouts(WithBackend):
 
         await (await self.start(job)).work()
 
+    async def test_a_programs_own_timeout_shortly_before_the_deadline_is_not_held_back(self):
+        async def job():
+            with mock.patch.object(link, "DEADLINE_SLACK", FOREVER), self.assertRaises((hardtack.Timeout, hardtack.Expired)):
+                await self.backend(timeout=0.01).hang()
+
+        await (await self.start(job)).work()
+
+    async def test_an_inherited_timeout_shortly_before_the_deadline_is_held_back(self):
+        async def early():
+            call = link.current.get()
+            request = asyncio.ensure_future(self.backend().hang())
+            await asyncio.sleep(0)
+            call.deadline += 1  # as if the library's timer had fired a second early
+            await request
+
+        with mock.patch.object(link, "DEADLINE_SLACK", FOREVER):
+            await self.check_clean_up(early)
+
     async def test_without_a_cancellation_all_timeouts_share_one_wait(self):
         async def job():
             expire()

@@ -153,6 +153,7 @@ async def spawn_on(link: Link, far: Remote, ms: int, *, linked: bool) -> schema.
     runner, call = link.actor("link=True") if linked else link.running(), current.get()
     is_spawner = runner is not None and isinstance(runner.served, Actor) and not runner.ended and not runner.is_frozen
     pid = runner.pid if runner is not None and is_spawner else 0
+    has_own_timeout = call is not None and call.outlasts(ms)
     ms = min(ms if call is None else call.limit(ms), TIMEOUT_MS_MAX)
     (token, answer), (end_token, end) = link.expect(), link.expect()
     try:
@@ -160,7 +161,7 @@ async def spawn_on(link: Link, far: Remote, ms: int, *, linked: bool) -> schema.
             _native.spawn_on(link.bridge, pid, token, far, ms, linked, call.trace if call else None)
         code, data = await answer
         if code in TIMED_OUT and call is not None:
-            await call.wait_for_cancel()
+            await call.wait_for_cancel(has_own_timeout)
         if code:
             raise errors.from_code(code, data, f"spawning {far[0]}")
     except BaseException:
