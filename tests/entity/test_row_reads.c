@@ -6,16 +6,16 @@
  * that records the reads of rows, and can fail them. */
 #include "addons/entity/storage/rows.h"
 #include "tests/entity/fixture.h"
+#include "tests/entity/way.h"
 
 #define STORED 300 /* rows, with the keys 000 to 299 */
 
 static struct {
-    ht_err error;   /* every read fails with this, unless it is HT_OK */
-    unsigned count; /* of the reads that have reached the storage */
-    uint32_t limit; /* of the latest read */
-    bool hang;      /* reads get no answer until the test calls `done` */
-    ht_entity_done_fn done; /* of the latest read that hangs */
-    void *arg;
+    ht_err error;     /* every read fails with this, unless it is HT_OK */
+    unsigned count;   /* of the reads that have reached the storage */
+    uint32_t limit;   /* of the latest read */
+    bool hang;        /* reads get no answer until answer_hung_read() */
+    struct trip hung; /* the latest read that hangs */
 } reads;
 
 static struct {
@@ -36,6 +36,23 @@ static const struct hte_more_with_rows *wrapped(void)
     return (const struct hte_more_with_rows *)way_rows_storage.more;
 }
 
+static ht_err on_answer(ht_actor *self, void *arg)
+{
+    struct trip *trip = arg;
+
+    (void)self;
+    trip->done(trip->done_arg, trip->err, NULL, 0);
+    trip_free(trip);
+    return HT_OK;
+}
+
+/* The answer takes a trip, because it must arrive in the actor that asked. */
+static void answer_hung_read(ht_err err)
+{
+    reads.hung.err = err;
+    (void)trip_new(&reads.hung, (ht_bytes){0}, sim_now(world.sim));
+}
+
 static void read_rows(void *storage,
                       ht_actor *self,
                       const char *type,
@@ -47,8 +64,9 @@ static void read_rows(void *storage,
     reads.count++;
     reads.limit = range->limit;
     if (reads.hang) {
-        reads.done = done;
-        reads.arg = arg;
+        reads.hung =
+            (struct trip){.back = on_answer, .done = done, .done_arg = arg};
+        address(self, &reads.hung);
     } else if (reads.error != HT_OK) {
         done(arg, reads.error, NULL, 0);
     } else {
@@ -246,7 +264,7 @@ TEST(test_a_stream_survives_a_retry_that_hangs_until_its_calls_deadline)
     CHECK_OK(end_of(last));
     CHECK_ERR(pages.err, HT_ETIMEDOUT);
     /* The storage's late answer is ignored. */
-    reads.done(reads.arg, HT_EFAILED, NULL, 0);
+    answer_hung_read(HT_EFAILED);
     world_run(7000);
     CHECK(!stream.ended && pages.failed == 1 && reads.count == 2);
     world_close(&stream);
@@ -259,7 +277,7 @@ TEST(test_a_slow_retry_that_ends_in_time_answers_its_call)
     begin_hanging_retry(5000);
     world_run(2500);
     CHECK(!last->ended && reads.count == 2);
-    reads.done(reads.arg, HT_OK, NULL, 0);
+    answer_hung_read(HT_OK);
     CHECK_OK(end_of(last));
     CHECK(pages.good == 1 && pages.failed == 0);
 }
@@ -271,9 +289,51 @@ TEST(test_a_retry_that_hangs_may_outlive_its_actor)
     CHECK_OK(ht_kill(world_node(0), reader));
     CHECK_ERR(end_of(last), HT_EFAILED);
     world_run(7000);
-    reads.done(reads.arg, HT_EFAILED, NULL, 0);
+    answer_hung_read(HT_EFAILED);
     world_run(1000);
     CHECK(pages.failed == 0 && reads.count == 2);
+}
+
+static void ignore_page(ht_actor *self, const ht_entity_page *page, void *arg)
+{
+    (void)self, (void)page, (void)arg;
+}
+
+/* Uses up the storage's budget, so that the next read has to queue. */
+static void read_full_pages(ht_actor *self)
+{
+    for (unsigned i = 0; i < 40; i++) {
+        CHECK_OK(ht_entity_list_rows(self, &(ht_entity_range){.limit = 1000},
+                                     ignore_page, NULL));
+    }
+}
+
+static void begin_queued_read(void)
+{
+    start_filled();
+    reads.hang = true;
+    before_read = read_full_pages;
+    BEGIN_LIST(.timeout_ms = 5000);
+    world_run(1000);
+    assert_int_equal(reads.count, 32);
+}
+
+TEST(test_a_read_that_is_queued_behind_a_failed_one_gives_up_on_time)
+{
+    begin_queued_read();
+    answer_hung_read(HT_EFAILED);
+    CHECK_OK(end_of(last));
+    CHECK_ERR(pages.err, HT_ETIMEDOUT);
+}
+
+TEST(test_a_read_that_is_queued_at_a_slow_storage_keeps_all_its_time)
+{
+    begin_queued_read();
+    world_run(2900);
+    reads.hang = false;
+    answer_hung_read(HT_OK);
+    CHECK_OK(end_of(last));
+    CHECK_OK(pages.err);
 }
 
 /* Fails all reads for `outage_ms`, and checks that a stream outlasts that. */

@@ -36,7 +36,7 @@ struct read {
     struct hte_entity *entity; /* NULL if the read was abandoned */
     struct hte_manager *manager;
     struct hte_io *io;
-    struct hte_timer retry; /* runs from the first failure onward */
+    struct hte_timer retry; /* runs once the read has met an outage */
     uint64_t number;
     uint64_t until_ms; /* the read times out if still queued by then */
     size_t bytes;      /* estimated size while in flight, otherwise 0 */
@@ -197,7 +197,6 @@ static void on_retry_timer(struct hte_timer *timer)
 static void try_later(struct read *read)
 {
     read->bytes = 0;
-    read->retry.fire = on_retry_timer;
     hte_timer_clear(read->manager, &read->retry);
     if (may_retry(read)) {
         hte_timer_set(read->manager, &read->retry, HTE_RETRY_MS);
@@ -206,6 +205,24 @@ static void try_later(struct read *read)
         give_up(read);
     } else {
         hte_queue_move(&read->turn, &read->manager->paused_reads);
+    }
+}
+
+/* Starts the retry timers of the reads that are queued behind a failed one.
+ * They keep their places, but they may be stuck in the same outage, so they
+ * must give up on time too.  A burst of failures walks the queues only once. */
+static void time_waiting_reads(struct hte_manager *manager, struct hte_io *io)
+{
+    if (hte_now(manager) < io->walk_reads_ms) {
+        return;
+    }
+    io->walk_reads_ms = hte_now(manager) + HTE_RETRY_MS;
+    for (size_t i = 0; i < 2; i++) {
+        for (struct hte_queue_node *at = io->reads[i].first; at;
+             at = at->next) {
+            hte_timer_set(manager, &HTI_CONTAINER(at, struct read, turn)->retry,
+                          HTE_RETRY_MS);
+        }
     }
 }
 
@@ -238,6 +255,7 @@ on_page(void *arg, ht_err err, const ht_entity_record *rows, size_t count)
         err == HT_EARGS) {
         finish(read, err == HT_EARGS ? HT_EFAILED : err, rows, count);
     } else {
+        time_waiting_reads(read->manager, read->io);
         try_later(read);
     }
 }
@@ -332,6 +350,7 @@ void hte_row_reads_begin(struct hte_entity *e, const struct hte_letter *letter)
     *read = (struct read){.entity = e,
                           .manager = e->manager,
                           .io = e->type->io,
+                          .retry.fire = on_retry_timer,
                           .number = letter->number,
                           .until_ms = hte_now(e->manager) + HTE_STORAGE_MS};
     hte_range_add(&read->asked, &range);
