@@ -302,7 +302,7 @@ static void ignore_page(ht_actor *self, const ht_entity_page *page, void *arg)
 /* Uses up the storage's budget, so that the next read has to queue. */
 static void read_full_pages(ht_actor *self)
 {
-    for (unsigned i = 0; i < 40; i++) {
+    for (unsigned i = 0; i < 45; i++) {
         CHECK_OK(ht_entity_list_rows(self, &(ht_entity_range){.limit = 1000},
                                      ignore_page, NULL));
     }
@@ -326,10 +326,22 @@ TEST(test_a_read_that_is_queued_behind_a_failed_one_gives_up_on_time)
     CHECK_ERR(pages.err, HT_ETIMEDOUT);
 }
 
+/* The storage recovers 1.1 s before the call's deadline. */
+TEST(test_a_read_that_is_queued_behind_a_failed_one_outlasts_a_short_outage)
+{
+    begin_queued_read();
+    answer_hung_read(HT_EFAILED);
+    world_run(2900);
+    reads.hang = false;
+    answer_hung_read(HT_OK);
+    CHECK_OK(end_of(last));
+    CHECK_OK(pages.err);
+}
+
 TEST(test_a_read_that_is_queued_at_a_slow_storage_keeps_all_its_time)
 {
     begin_queued_read();
-    world_run(2900);
+    world_run(3800);
     reads.hang = false;
     answer_hung_read(HT_OK);
     CHECK_OK(end_of(last));

@@ -17,6 +17,9 @@
 
 /* A failed read is not retried this close to a running request's deadline. */
 #define LAST_TRY_MS 1500
+/* A read that was only queued behind a failed one gives up this close to the
+ * deadline.  It waits longer, because it may well succeed. */
+#define LAST_WAIT_MS 500
 /* Bounds on the estimated size of one read. */
 #define PAGE_BYTES_MIN ((size_t)64 << 10)
 #define PAGE_BYTES_MAX ((size_t)1 << 20)
@@ -42,6 +45,7 @@ struct read {
     size_t bytes;      /* estimated size while in flight, otherwise 0 */
     uint32_t needed;   /* stored rows needed to fill the page */
     bool is_trial;     /* the last request was a trial; see send_read() */
+    bool has_failed;   /* at least one attempt has failed */
     struct hti_bytes asked;
     /* These two point into `asked`. */
     struct hte_range range;
@@ -128,24 +132,28 @@ static bool is_leaving(const struct hte_manager *manager)
  * deadline.  The handler must then get the read's error while it can still
  * finish.  A handler that times out would end the actor, and all of the
  * entity's streams. */
-static bool is_request_due(const struct hte_entity *e)
+static bool is_request_due(const struct hte_entity *e, uint64_t margin_ms)
 {
     for (struct hte_queue_node *at = e->running.first; at; at = at->next) {
         const struct hte_request *request = HTE_REQUEST_OF(at, in_stage);
         uint64_t due_ms = request->kind == KIND(CALL) ? request->deadline_ms
                                                       : request->run_until_ms;
 
-        if (due_ms < hte_now(e->manager) + LAST_TRY_MS) {
+        if (due_ms < hte_now(e->manager) + margin_ms) {
             return true;
         }
     }
     return false;
 }
 
-static bool may_retry(const struct read *read)
+/* Returns whether a read that has met an outage may continue. */
+static bool may_continue(const struct read *read)
 {
+    uint64_t margin_ms = read->has_failed ? LAST_TRY_MS : LAST_WAIT_MS;
+
     return hte_now(read->manager) < read->until_ms &&
-           !is_request_due(read->entity) && !is_leaving(read->manager);
+           !is_request_due(read->entity, margin_ms) &&
+           !is_leaving(read->manager);
 }
 
 /* Detaches a read in flight from its entity.  The read is freed when the
@@ -180,7 +188,7 @@ static void on_retry_timer(struct hte_timer *timer)
 {
     struct read *read = HTI_CONTAINER(timer, struct read, retry);
 
-    if (!may_retry(read)) {
+    if (!may_continue(read)) {
         give_up(read);
         return;
     }
@@ -197,8 +205,9 @@ static void on_retry_timer(struct hte_timer *timer)
 static void try_later(struct read *read)
 {
     read->bytes = 0;
+    read->has_failed = true;
     hte_timer_clear(read->manager, &read->retry);
-    if (may_retry(read)) {
+    if (may_continue(read)) {
         hte_timer_set(read->manager, &read->retry, HTE_RETRY_MS);
     }
     if (read->retry.id.id == 0) {
