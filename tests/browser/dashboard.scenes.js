@@ -197,7 +197,7 @@ dashboard = local
   scene.run("kv", "put", "--node", "unix:" + s.socket, "motd", "Ahoy");
   await has(scene, page, "stores", /^s@test leader \d+ \d+ \d+ 0 1 /);
   await go(page, "metrics");
-  await has(scene, page, "metrics", /^hardtack_store_keys 1 Keys\.$/);
+  await has(scene, page, "metrics", /^hardtack_store_keys 1 Keys in the store\.$/);
   await scene.shot(page, "dashboard-store");
 }
 
