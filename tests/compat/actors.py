@@ -31,10 +31,10 @@ def _check_spawns(trial: Trial, who: str, boss: Node, host: Node) -> None:
 
 
 def _check_supervisor(trial: Trial, who: str, boss_tree: Tree, host_tree: Tree) -> None:
-    boss = Node(trial, "boss", who + "/boss").start(boss_tree, plugins=[Plugin(trial.old.tally_plugin, "supervise")])
+    boss = Node(trial, "boss", who + "/boss").start(boss_tree, plugins=[Plugin(boss_tree.tally_plugin, "supervise")])
 
     def start_host(name: str) -> Node:
-        return Node(trial, name, f"{who}/{name}").start(host_tree, [boss], plugins=[Plugin(trial.old.tally_plugin)])
+        return Node(trial, name, f"{who}/{name}").start(host_tree, [boss], plugins=[Plugin(host_tree.tally_plugin)])
 
     def await_child(host: Node, when: str) -> None:
         answer = boss.must("call", "-t", "60s", host.full + ":tally", "Next", "[]")
@@ -78,12 +78,12 @@ def _upgrade(trial: Trial, who: str, node: Node, actors: int, descriptors: int) 
 
 
 def _check_door(trial: Trial, who: str, parent: Tree) -> dict[str, set[str]]:
-    """The subprocess is the program `hardtack` with the old plugin of examples/door.  Returns the metrics of subprocesses."""
+    """The subprocess is the program `hardtack` with the plugin of examples/door.  Returns the metrics of subprocesses."""
     node, port = Node(trial, "a", who), trial.reserve_port()
 
     def install(tree: Tree) -> str:
         return node.install(tree.program, "start", "--no-config", "--name", "door", "--cookie-file", trial.cookie,
-                            "--load", f"{trial.old.example_plugin('door')}:{port}")
+                            "--load", f"{tree.example_plugin('door')}:{port}")
 
     node.start(parent, more=install(trial.old))
     ref = next(row["ref"] for row in node.json("actors") if row["name"] == "tally")

@@ -21,16 +21,11 @@ def _cluster(trial: Trial, tree: Tree, folder: str) -> Iterator[Node]:
     """Two fresh nodes of one version.  The questions go to a, which has the store."""
     plugins = [Plugin(tree.example_plugin("calculator"))]
     b = Node(trial, "b", folder + "-b").start(tree, plugins=plugins)
-    if trial.release.has_entities:
-        plugins += [ledger(trial, tree, "open"), Plugin(tree.example_plugin("primes"))]
-    if trial.release.is_0_4_or_later:
-        plugins.append(Plugin(tree.tally_plugin))
-    a = Node(trial, "a", folder + "-a").start(tree, [b], kv="bootstrap = yes", plugins=plugins,
-                                              more="[entities]\nlease = 20s" * trial.release.has_entities)
+    plugins += [ledger(trial, tree, "open"), Plugin(tree.example_plugin("primes")), Plugin(tree.tally_plugin)]
+    a = Node(trial, "a", folder + "-a").start(tree, [b], kv="bootstrap = yes", plugins=plugins, more="[entities]\nlease = 20s")
     a.must("kv", "put", "ready", "yes")
     a.sees(b)
-    if trial.release.has_entities:
-        a.call("ledger/ready/Read")
+    a.call("ledger/ready/Read")
     yield a
     for node in a, b:
         node.stop(signal.SIGKILL)
@@ -60,6 +55,9 @@ def _check_watched_metrics(trial: Trial, old: dict[str, set[str]]) -> None:
 
 
 def check(trial: Trial) -> None:
+    old_ids, new_ids = (set(re.findall(rb"HT-[A-Z]+(?:-[A-Z]+)*", tree.program.read_bytes())) for tree in (trial.old, trial.new))
+    for log_id in sorted(old_ids):
+        trial.expect(log_id in new_ids, f"the log id {log_id.decode()} is gone")
     with _cluster(trial, trial.old, "old") as node:
         routes, metrics = questions.routes(node), questions.metrics(node)
         # A command line that the release refuses is no promise.
@@ -72,8 +70,6 @@ def check(trial: Trial) -> None:
         compare_metrics(trial, metrics, questions.metrics(node))
         _check_watched_metrics(trial, metrics)
         compare(trial, "", commands, questions.commands(node, trial.new))
-    if trial.release.is_first:
-        return
     with _cluster(trial, trial.new, "old-program") as node:
         compare(trial, "the old program with a new node: ", commands, questions.commands(node, trial.old))
     with _cluster(trial, trial.old, "old-node") as node:

@@ -15,7 +15,7 @@ JAVASCRIPT_CASES = ("calls:", "input: an error", "table:", "subscribe: a gap", "
 MANUAL_CASE = "package: the tarball"  # It installs the package, and runs the programs of the manual.
 GRPC_SCENARIOS = {"calls.py": ("interoperability", "interoperability_by_tls", "errors_have_their_statuses", "each_call_has_its_own_rights",
                                "deadlines_and_cancels_reach_the_actor", "other_nodes_groups_and_their_health"),
-                  "reflection.py": ("descriptors_mean_what_the_protos_do",), "peers.py": ("browsers_keep_http_1",)}
+                  "peers.py": ("browsers_keep_http_1", "http_2_can_be_preferred")}
 
 
 def _tree_with_client(trial: Trial, name: str, client: Tree) -> Path:
@@ -46,12 +46,5 @@ def check_grpc(trial: Trial) -> None:
     if not (Path(python).exists() and run(python, "-c", "import grpc, hpack, google.protobuf").ok):
         raise Skipped("it needs python3-grpcio, python3-hpack and python3-protobuf")
     build = mixed_build(trial, "build", python=trial.new)
-    files = {name: file for file, names in GRPC_SCENARIOS.items() for name in names}
-    if trial.release.is_0_4_or_later:
-        files["http_2_can_be_preferred"] = "peers.py"
-    if trial.release.is_0_5_or_later:
-        command = old_pytest(trial, build, *(f"tests/grpc/{file}::{name}" for name, file in files.items()))
-    else:
-        runner, *suite = ["system/run.py", "--suite", "grpc"] if trial.release.is_0_4_or_later else ["grpc/run.py"]
-        command = [python, trial.old.root / "tests" / runner, *suite, "--build", build, *files]
+    command = old_pytest(trial, build, *(f"tests/grpc/{file}::{name}" for file, names in GRPC_SCENARIOS.items() for name in names))
     expect_success(trial, "the release's gRPC clients fail", command)

@@ -15,7 +15,9 @@ def packages(*names: str) -> list[str]:
 
 def generate(tree: Tree, root: Path, proto: Path, out: Path) -> Path:
     """Returns the C source for a .proto file, whose path is relative to root."""
-    must("protoc", "-I.", f"-I{tree.root}/include", f"--c_out={out}", proto, cwd=root)
+    plugin = tree.root / "cmake/protoc-gen-hardtack"
+    how = [f"--plugin={plugin}", f"--hardtack_out={out}"] if plugin.exists() else [f"--c_out={out}"]
+    must("protoc", "-I.", f"-I{tree.root}/include", *how, proto, cwd=root)
     return out / proto.with_suffix(".pb-c.c")
 
 
@@ -36,19 +38,19 @@ def ledger(trial: Trial, tree: Tree, args: str) -> Plugin:
     return Plugin(_plugin(trial, tree, HERE / "ledger_plugin.c", with_ledger=True), args)
 
 
-def system_plugin(trial: Trial, name: str, args: str = "") -> Plugin:
-    """A plugin of tests/system, compiled for the release.  So later nodes load an old binary."""
-    return Plugin(_plugin(trial, trial.old, ROOT / f"tests/system/plugins/{name}_plugin.c"), args)
+def system_plugin(trial: Trial, tree: Tree, name: str, args: str = "") -> Plugin:
+    """A plugin of tests/system, compiled for that tree."""
+    return Plugin(_plugin(trial, tree, ROOT / f"tests/system/plugins/{name}_plugin.c"), args)
 
 
-def old_plugin(trial: Trial, name: str, args: str = "") -> Plugin:
-    """A plugin of this folder, compiled for the release."""
-    return Plugin(_plugin(trial, trial.old, HERE / f"{name}_plugin.c"), args)
+def own_plugin(trial: Trial, tree: Tree, name: str, args: str = "") -> Plugin:
+    """A plugin of this folder, compiled for that tree."""
+    return Plugin(_plugin(trial, tree, HERE / f"{name}_plugin.c"), args)
 
 
-def old_program(trial: Trial, name: str, libraries: Tree) -> list[str | Path]:
-    """Returns the command that runs a C program of this folder, compiled for the release, on the libraries of that tree."""
-    program = trial.work / name
+def own_program(trial: Trial, name: str, tree: Tree) -> Path:
+    """A C program of this folder, compiled for that tree."""
+    program = trial.work / f"{name}-{'old' if tree == trial.old else 'new'}"
     if not program.exists():
-        must("gcc", *trial.old.includes, "-o", program, HERE / f"{name}.c", f"-L{trial.old.build}", "-lhardtack")
-    return ["env", f"LD_LIBRARY_PATH={libraries.build}", program]
+        must("gcc", *tree.includes, "-o", program, HERE / f"{name}.c", f"-L{tree.build}", f"-Wl,-rpath,{tree.build}", "-lhardtack")
+    return program

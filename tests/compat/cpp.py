@@ -43,8 +43,7 @@ def _check_classes(trial: Trial) -> None:
 def check(trial: Trial) -> None:
     if not (shutil.which("cmake") and shutil.which("c++")):
         raise Skipped("it needs cmake and c++")
-    if trial.release.is_0_4_or_later:
-        _check_classes(trial)
+    _check_classes(trial)
     prefix = trial.work / "prefix"
     must("make", "-s", "-o", "installed", "install", f"BUILD={trial.new.build}", f"PREFIX={prefix}", cwd=trial.new.root)
     calculator, targets = _build(trial, "examples/calculator", prefix), _build(trial, "tests/system/cmake", prefix)

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
@@ -11,29 +10,17 @@ from harness import Failed
 from harness.process import must
 from releases import Tree
 
-COMPAT = "hardtack/compat.h"
 OURS = ("ht_", "Hardtack__", "_Hardtack__")
-
-
-class Member(NamedTuple):
-    offset: int
-    type: str
-
-
-class Struct(NamedTuple):
-    size: int
-    members: dict[str, Member]  # without `reserved`
 
 
 def public_headers(tree: Tree) -> list[str]:
     found = [*tree.root.glob("include/hardtack/*.h"), *tree.build.glob("hardtack/*.pb-c.h")]
-    return ["hardtack.h", *sorted({"hardtack/" + path.name for path in found} - {COMPAT})]
+    return ["hardtack.h", *sorted({"hardtack/" + path.name for path in found} - {"hardtack/compat.h"})]
 
 
 class Declarations:
-    def __init__(self, tree: Tree, work: Path, with_compat: bool = False) -> None:
-        headers = [COMPAT] * (with_compat and (tree.root / "include" / COMPAT).exists()) + public_headers(tree)
-        self.includes = "".join(f"#include <{name}>\n" for name in headers)
+    def __init__(self, tree: Tree, work: Path) -> None:
+        self.includes = "".join(f"#include <{name}>\n" for name in public_headers(tree))
         source, prototypes, library = work / "all.c", work / "prototypes", work / "all.so"
         source.write_text(self.includes + "int probe(void) { return 0; }\n")
         must("gcc", "-g", "-fno-eliminate-unused-debug-types", "-shared", "-fPIC", *tree.includes, source,
@@ -52,21 +39,20 @@ class Declarations:
             return (e for e in root.iter(tag) if e.get("name", "").startswith(OURS))
 
         self._by_id = {e.attrib["id"]: e for e in root.iter() if "id" in e.attrib}
-        self.structs = {e.attrib["name"]: Struct(int(e.attrib["size-in-bits"]) // 8, dict(self._members(e, "", 0)))
+        self.structs = {e.attrib["name"]: dict(self._members(e, ""))
                         for e in ours("class-decl") if e.find("data-member") is not None}
         self.typedefs = {e.attrib["name"]: self._type_of(e) for e in ours("typedef-decl")}
         self.enums = {e.attrib["name"]: int(e.attrib["value"]) for e in root.iter("enumerator")
                       if e.attrib["name"].startswith(("HT_", "HARDTACK__"))}
 
-    def _members(self, struct: Element, prefix: str, base: int) -> Iterator[tuple[str, Member]]:
+    def _members(self, struct: Element, prefix: str) -> Iterator[tuple[str, str]]:
         for member in struct.findall("data-member"):
-            offset = base + int(member.get("layout-offset-in-bits", 0)) // 8
             for variable in member.findall("var-decl"):
                 name, kind = variable.get("name", ""), self._by_id[variable.attrib["type-id"]]
                 if kind.get("is-anonymous") == "yes" and kind.tag in ("class-decl", "union-decl"):
-                    yield from self._members(kind, f"{prefix}{name}." if name else prefix, offset)
+                    yield from self._members(kind, f"{prefix}{name}." if name else prefix)
                 elif not name.startswith("reserved"):
-                    yield prefix + name, Member(offset, self._type_of(variable))
+                    yield prefix + name, self._type_of(variable)
 
     def _type_of(self, user: Element) -> str:
         """Spells the type that an element refers to, without typedefs and qualifiers."""

@@ -54,5 +54,6 @@ def _check_loss(trial: Trial, who: str, leader_tree: Tree, member_tree: Tree) ->
 
 
 def check_lost_member(trial: Trial) -> None:
-    _check_loss(trial, "old-member", trial.new, trial.old)
-    _check_loss(trial, "new-member", trial.old, trial.new)
+    _check_loss(trial, "old-member", trial.new if trial.is_mixed else trial.old, trial.old)
+    if trial.is_mixed:
+        _check_loss(trial, "new-member", trial.old, trial.new)

@@ -4,10 +4,9 @@ import json
 from collections.abc import Sequence
 from functools import partial
 
-from compiler import ledger, old_plugin, system_plugin
+from compiler import ledger, own_plugin, system_plugin
 from contents import ENTITY_IDS, add_member, dump, expect_same_keys, fill
 from harness import until
-from harness.process import run
 from nodes import Node, Plugin
 from releases import Tree
 from trial import Trial
@@ -15,31 +14,28 @@ from trial import Trial
 
 def _check_calls(trial: Trial, old: Node, new: Node, nodes: Sequence[Node]) -> None:
     for caller, callee in (old, new), (new, old):
-        reply = json.loads(caller.must("call", trial.far(callee.full), "Add", '{"a": 1, "b": 2}'))
+        reply = json.loads(caller.must("call", callee.full + ":calculator", "Add", '{"a": 1, "b": 2}'))
         trial.expect(reply == {"value": 3}, f"a call of {caller.name} to {callee.name} has a wrong answer")
     until("old and new nodes see one group",
           lambda: all(member.full in node.must("groups", "calculators") for node in (old, new) for member in nodes))
-    if "--key" in run(trial.old.program, "call", "--help").out:
-        by_old, by_new = ([node.json("call", "--key", f"k{i}", "group:calculators", "Add")["ref"] for i in range(12)]
-                          for node in (old, new))
-        trial.expect(by_old == by_new, "old and new nodes choose different members for a key")
+    by_old, by_new = ([node.json("call", "--key", f"k{i}", "group:calculators", "Add")["ref"] for i in range(12)] for node in (old, new))
+    trial.expect(by_old == by_new, "old and new nodes choose different members for a key")
 
 
 def check_store(trial: Trial) -> None:
     """Each version leads the other, sends it a snapshot, and shares entities with it."""
     a, b, c = nodes = [Node(trial, name) for name in "abc"]
-    has_entities = trial.release.has_entities
     written: list[str] = []
 
     def start(node: Node, tree: Tree, kv: str = "") -> None:
-        plugins = [Plugin(tree.example_plugin("calculator"))] + ([ledger(trial, tree, "open")] if has_entities else [])
-        node.start(tree, nodes, kv=kv, plugins=plugins, more="[entities]\nlease = 6s" * has_entities)
+        plugins = [Plugin(tree.example_plugin("calculator")), ledger(trial, tree, "open")]
+        node.start(tree, nodes, kv=kv, plugins=plugins, more="[entities]\nlease = 6s")
 
     def work(step: str) -> None:
         for node in nodes:
             written.append(f"{step}-{node.name}")
             node.call("hardtack.kv/Put", {"key": "user/" + written[-1], "text": step})
-            for name in ENTITY_IDS if has_entities else ():
+            for name in ENTITY_IDS:
                 lines = node.call(f"ledger/{name}/Add", {"text": written[-1]}, key=written[-1])["lines"]
                 trial.expect(lines == written, f"{step}: ledger/{name} has lost or doubled a change", str(lines))
         keys = dump(a)
@@ -78,11 +74,9 @@ def _await_more_calls(callers: Sequence[Node]) -> None:
 
 
 def check_rolling(trial: Trial) -> None:
-    """An upgrade and the way back, while an old and a new node call.  Only a node of 0.1.0 does not say that it
-    leaves, so that the calls which are under way then must be repeated."""
-    work = system_plugin(trial, "work")
-    workers = [Node(trial, name).start(trial.old, plugins=[work]) for name in "ab"]
-    callers = [Node(trial, name).start(tree, workers, plugins=[Plugin(work.path, "caller")])
+    """An upgrade and the way back, while an old and a new node call."""
+    workers = [Node(trial, name).start(trial.old, plugins=[system_plugin(trial, trial.old, "work")]) for name in "ab"]
+    callers = [Node(trial, name).start(tree, workers, plugins=[system_plugin(trial, tree, "work", "caller")])
                for name, tree in (("c", trial.new), ("d", trial.old))]
     callers[0].sees(workers[0])
     traced = callers[0].cli("trace", workers[0].full + ":hardtack.admin", "Groups", "--raw", "000000000000000100")
@@ -97,7 +91,7 @@ def check_rolling(trial: Trial) -> None:
             _await_more_calls(callers)
             worker.stop()
             _await_more_calls(callers)
-            worker.start(tree, callers, plugins=[work])
+            worker.start(tree, callers, plugins=[system_plugin(trial, tree, "work")])
         return [_counts(caller)[1:] for caller in callers]
 
     upgraded = replace(trial.new)
@@ -115,7 +109,6 @@ def _have_equal_lists(nodes: Sequence[Node]) -> bool:
 def check_lists(trial: Trial) -> None:
     """Users come and go during a split and a rolling restart, and all nodes end with the same names and groups."""
     a, b, c = nodes = [Node(trial, name) for name in "abc"]
-    plugin = old_plugin(trial, "rooms").path
 
     def compare(step: str, *sides: Sequence[Node]) -> None:
         for side in sides:
@@ -124,7 +117,7 @@ def check_lists(trial: Trial) -> None:
             node.must("call", "rooms", "Churn", "--text", "")
 
     for node, tree in (a, trial.old), (b, trial.new), (c, trial.new):
-        node.start(tree, nodes, plugins=[Plugin(plugin, node.name)])
+        node.start(tree, nodes, plugins=[own_plugin(trial, tree, "rooms", node.name)])
     compare("at the start", nodes)
     for node in a, b:
         c.must("disconnect", node.full)
@@ -134,19 +127,6 @@ def check_lists(trial: Trial) -> None:
     compare("after the split", nodes)
     for node, tree in (b, trial.old), (a, trial.new), (b, trial.new):
         node.stop()
-        node.start(tree, nodes, plugins=[Plugin(plugin, node.name)])
+        node.start(tree, nodes, plugins=[own_plugin(trial, tree, "rooms", node.name)])
         compare(f"after the restart of {node.name}", nodes)
     trial.expect(not any("HT-NODE-LIMIT" in node.said() for node in nodes), "a node has left announcements out")
-
-
-def check_names(trial: Trial) -> None:
-    """In 0.1.0 an actor could have a name that looks like an entity's.  Old and new nodes find each other's."""
-    names = {side: [f"{side}/alice", f"{side}:x"] for side in ("old", "new")}
-    old = Node(trial, "old").start(trial.old, plugins=[system_plugin(trial, "names", " ".join(names["old"]))])
-    new = Node(trial, "new").start(trial.new, [old], plugins=[system_plugin(trial, "names", " ".join(names["new"]))])
-    old.sees(new)
-    new.sees(old)
-    for node in old, new:
-        for name in names["old"] + names["new"]:
-            result = node.cli("call", name, "Who", "--text", "x")
-            trial.expect(result.out.strip() == name, f"the {node.name} node does not reach {name}", result.why)

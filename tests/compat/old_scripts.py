@@ -13,9 +13,9 @@ SKIPPED = 77
 
 
 def mixed_build(trial: Trial, name: str, python: Tree) -> Path:
-    """Returns a build directory with the new program, the release's plugins, and the Python package of that tree."""
+    """Returns a build directory with the new program and plugins, and the Python package of that tree."""
     build = trial.folder(name)
-    for part, tree in ("bin", trial.new), ("examples", trial.old), ("tests", trial.old), ("python", python):
+    for part, tree in ("bin", trial.new), ("examples", trial.new), ("tests", trial.new), ("python", python):
         (build / part).symlink_to(tree.build / part)
     return build
 

@@ -124,7 +124,7 @@ def check_traits(trial: Trial) -> None:
         shown = _call(node, "crate/one", "Fill" if code == "first" else "Show")
         trial.expect(shown == "7 None [2, 2] {5}", f"{code}: crate/one has another state", shown)
         for option in "--check", "--strict":
-            result = node.cli("upgrade", "app", option, "-t", "60s", tree=program)
+            result = node.cli("upgrade", "app", option, "-t", "60s", tree=program if trial.is_mixed else tree)
             trial.expect(result.ok, f"{code}: `hardtack upgrade {option}` of the other version fails", result.why)
         node.stop()
 

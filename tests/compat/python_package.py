@@ -6,7 +6,7 @@ import sys
 from typing import Any
 
 from harness import Failed
-from harness.process import Command, run
+from harness.process import run
 from nodes import Node
 from old_scripts import expect_success, mixed_build, old_pytest
 from releases import Tree
@@ -46,8 +46,7 @@ def _check_names(trial: Trial) -> None:
 def check_programs(trial: Trial) -> None:
     _check_names(trial)
     build = mixed_build(trial, "build", python=trial.new)
-    manual: Command = (old_pytest(trial, build, "tests/python/test_manual.py") if trial.release.is_0_5_or_later else
-                       [sys.executable, trial.old.root / "tests/python/run.py", "test_manual"])
+    manual = old_pytest(trial, build, "tests/python/test_manual.py")
     expect_success(trial, "the programs of docs/python.md fail", manual, {"HT_BUILD": str(build)})
     expect_success(trial, "examples/fleet fails with the new Python package",
                    [sys.executable, trial.old.root / "examples/fleet/run", "--check", "--build", build])

@@ -96,13 +96,18 @@ def check_storages(trial: Trial) -> None:
     if len(in_store) != 1 or _sql(database)("SELECT count(*) FROM hardtack_row WHERE type = 'crate' AND id = 'bare'") != "1":
         raise Failed("the old program has not stored rows in both storages")
 
+    if not trial.is_mixed:
+        store.stop()
+        store.start(trial.new, kv="")
     start_host(trial.new, trial.new)
-    check_and_change("a new host with an old store", 1)
+    check_and_change("a new host", 1)
     host.install(*trial.new.python("python_rows.py"), "wrong")
     refused = host.cli("upgrade", "app", "-t", "60s")
     trial.expect(not refused.ok and "notes" in refused.err, "the types of the release's tables are forgotten", refused.why)
     host.stop()
     store.stop()
+    if not trial.is_mixed:
+        return
 
     store.start(trial.new, kv="")
     start_host(trial.new, trial.old)
@@ -143,7 +148,7 @@ def check_backlogs(trial: Trial) -> None:
         return Shelf(items=set(range(203)) - {1}, notes={"old/again": "kept"})
 
     _start(node, trial.old, database)
-    for name, reader in ("old", trial.new), ("new", trial.old):
+    for name, reader in [("old", trial.new)] + [("new", trial.old)] * trial.is_mixed:
         shelf = leave_backlog(name)
         _start(node, reader, database)
         _check(trial, "after a backlog", node, {"crate/" + name: shelf})
@@ -165,7 +170,7 @@ def check_exports(trial: Trial) -> None:
     wanted = _fill(old)
     plain = {kind: _export(old, trial.old, kind) for kind in TYPES}
     raw = {kind: _export(old, trial.old, kind, "--raw") for kind in TYPES}
-    for kind in TYPES:
+    for kind in TYPES if trial.is_mixed else ():
         trial.expect(contains(plain[kind], _export(old, trial.new, kind)), f"the new program exports an old node's {kind} differently")
     old.stop()
 
@@ -173,7 +178,7 @@ def check_exports(trial: Trial) -> None:
     new = _start(Node(trial, "b"), trial.new, database + " dbname=second")
     _check(trial, "before an import", new, dict.fromkeys(wanted, Shelf()))
     for when, exports, program in (("after a raw import", raw, trial.new), ("after a plain import", plain, trial.new),
-                                   ("after an import by the old program", plain, trial.old)):
+                                   ("after an import by the old program", plain, trial.old))[:2 + trial.is_mixed]:
         for name in wanted:
             new.must("entities", "delete", name, "-t", "60s")
         for kind, lines in exports.items():

@@ -73,7 +73,8 @@ def check_members(trial: Trial) -> None:
     a.must("raft", "snapshot")
     leases["late"] = fill(b, "late")
     keys = dump(a)
-    for leader, lost, tree, when in (a, c, new, "an old leader heals a new node"), (c, b, old, "a new leader heals an old node"):
+    healings = (a, c, new, "an old leader heals a new node"), (c, b, old, "a new leader heals an old node")
+    for leader, lost, tree, when in healings if trial.is_mixed else ():
         _lead(leader)
         _lose_volume(lost)
         _start(members, {lost: tree})
@@ -90,8 +91,9 @@ def check_members(trial: Trial) -> None:
         check_lease_and_request(trial, c, prefix, lease, keys)
     for node in members:
         node.stop(signal.SIGKILL)
-    _check_creation(trial, ["d-old", "e-new"], [old, new])
-    _check_creation(trial, ["f-new", "g-old"], [new, old])
+    if trial.is_mixed:
+        _check_creation(trial, ["d-old", "e-new"], [old, new])
+        _check_creation(trial, ["f-new", "g-old"], [new, old])
 
 
 def _check_restore(trial: Trial, file: Path, keys: Keys) -> None:
@@ -119,14 +121,15 @@ def check_backups(trial: Trial) -> None:
     fill(node, "late")
     keys, folder = dump(node), trial.folder("backups")
     programs = {"old": trial.old.program, "new": trial.new.program}
-    for name, program in programs.items():
-        must(program, "backup", "-t", "60s", "--node", f"unix:{node.socket}", folder / f"{name}-of-old-node")
+    for name in programs if trial.is_mixed else ["old"]:
+        must(programs[name], "backup", "-t", "60s", "--node", f"unix:{node.socket}", folder / f"{name}-of-old-node")
     node.stop(signal.SIGKILL)
     for name, program in programs.items():
         must(program, "backup", "--directory", node.store, folder / f"{name}-of-old-directory")
-    node.start(trial.new, kv="members = a@localhost")
-    must(trial.old.program, "backup", "-t", "60s", "--node", f"unix:{node.socket}", folder / "old-of-new-node")
-    node.stop(signal.SIGKILL)
+    if trial.is_mixed:
+        node.start(trial.new, kv="members = a@localhost")
+        must(trial.old.program, "backup", "-t", "60s", "--node", f"unix:{node.socket}", folder / "old-of-new-node")
+        node.stop(signal.SIGKILL)
     for file in sorted(folder.iterdir()):
         _check_restore(trial, file, keys)
 
@@ -168,8 +171,19 @@ def _check_writes(trial: Trial, nodes: Sequence[Node]) -> None:
         trial.expect(stored == answered, f"the {node.name} node has other writes than were answered")
 
 
+def _check_sharing(trial: Trial, old: Node, new: Node, database: str) -> None:
+    """Both versions write at once, and then the old one reads the new one's snapshot and log."""
+    new.sees(old)  # They know each other's address only from the store.
+    _check_writes(trial, [old, new])
+    compare_metrics(trial, *(questions.metrics(node, "hardtack_store_postgres_") for node in (old, new)))
+    old.stop(signal.SIGKILL)
+    _await_snapshot(new, database)
+    fill(new, "last")
+    expect_same_keys(trial, "the old node on the new node's snapshot", dump(new), dump(_start_on_postgres(old, trial.old, database)))
+    old.stop(signal.SIGKILL)
+
+
 def check_postgres(trial: Trial) -> None:
-    """The old node creates the tables.  Each version then reads the other's snapshot and log, and both write at once."""
     database, backup = start_postgres(trial), trial.work / "backup"
     old, new = Node(trial, "old"), Node(trial, "new")
     _start_on_postgres(old, trial.old, database)
@@ -179,20 +193,15 @@ def check_postgres(trial: Trial) -> None:
     in_backup = dump(old)
     old.must("backup", "-t", "60s", str(backup))
 
+    if not trial.is_mixed:
+        old.stop(signal.SIGKILL)
     _start_on_postgres(new, trial.new, database)
     expect_same_keys(trial, "the old tables", in_backup, dump(new))
-    new.sees(old)  # They know each other's address only from the store.
-    _check_writes(trial, [old, new])
-    compare_metrics(trial, *(questions.metrics(node, "hardtack_store_postgres_") for node in (old, new)))
     for prefix, lease in leases.items():
         check_lease_and_request(trial, new, prefix, lease, in_backup)
-
-    old.stop(signal.SIGKILL)
-    _await_snapshot(new, database)
-    fill(new, "last")
-    expect_same_keys(trial, "the old node on the new node's snapshot", dump(new), dump(_start_on_postgres(old, trial.old, database)))
-    for node in old, new:
-        node.stop(signal.SIGKILL)
+    if trial.is_mixed:
+        _check_sharing(trial, old, new, database)
+    new.stop(signal.SIGKILL)
 
     _check_restore(trial, backup, in_backup)
     must("psql", database, "-Xc", "CREATE SCHEMA restored")

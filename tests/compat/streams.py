@@ -16,7 +16,7 @@ def _has_lines(log: Path, count: int) -> bool:
 
 
 def _check_pair(trial: Trial, who: str, host_tree: Tree, front_tree: Tree) -> None:
-    plugin = Plugin(trial.old.build / "tests/system/plugins/feed_plugin.so")
+    plugin = Plugin(host_tree.build / "tests/system/plugins/feed_plugin.so")
     host = Node(trial, "host", who + "/host").start(host_tree, kv="bootstrap = yes", plugins=[plugin])
     front = Node(trial, "front", who + "/front").start(front_tree, [host], more="[entities]")
     call, log = ("call", "-t", "60s", "feed/a"), trial.folder(who + "/reader") / "log"

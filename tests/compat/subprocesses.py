@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The release's plugins and programs, as the binaries that they were, run as subprocesses of a new node."""
+"""The release's programs, as the binaries that they were, run as subprocesses of a new node."""
 import signal
 import sys
 
@@ -26,7 +26,5 @@ def _check_program(trial: Trial) -> None:
 def check(trial: Trial) -> None:
     _check_program(trial)
     build = mixed_build(trial, "build", python=trial.old)
-    examples = trial.old.root / "examples"
-    expect_success(trial, "examples/crash fails", [examples / "crash/run", "--build", build])
     expect_success(trial, "examples/fleet fails with the old Python package",
-                   [sys.executable, examples / "fleet/run", "--check", "--build", build])
+                   [sys.executable, trial.old.root / "examples/fleet/run", "--check", "--build", build])

@@ -10,7 +10,7 @@ from typing import Any
 
 from harness import Scene
 from harness.process import Command, end, must, start
-from releases import Release, Tree
+from releases import LAST, Release, Tree
 
 
 @dataclass
@@ -20,9 +20,14 @@ class Trial:
     new: Tree
     work: Path  # a private directory
     held: int = 0
-    # A break's text says only what was promised, so that it is the same for every later tree.  The value has details.
+    # The key says what was promised, and the value has details.
     breaks: dict[str, str] = field(default_factory=dict)
     cleanup: contextlib.ExitStack = field(default_factory=contextlib.ExitStack)
+
+    @property
+    def is_mixed(self) -> bool:
+        """Whether processes of the two versions may talk to each other, or the old one may read what the new one has stored."""
+        return self.release == LAST
 
     def expect(self, holds: object, text: str, details: str = "") -> bool:
         if holds:
@@ -70,10 +75,6 @@ class Trial:
     @cached_property
     def authority(self) -> Path:
         return self._made("tls", "cert", "ca")
-
-    def far(self, node: str, actor: str = "calculator") -> str:
-        """How the release's command line names an actor of another node."""
-        return f"{actor}@{node}" if self.release.is_first else f"{node}:{actor}"
 
 
 def write_private(path: Path, text: str) -> Path:

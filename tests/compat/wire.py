@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Attached threads, and what release 0.5.0 has added to the protocol, work between the versions."""
+"""Attached threads, vouching, fragments and remote children work between the versions."""
 import re
 import signal
 
-from compiler import old_plugin, old_program
+from compiler import own_plugin, own_program
 from harness import LIMIT_S, until
 from harness.process import run
 from nodes import Node
@@ -23,13 +23,13 @@ Ciphersuites = TLS_AES_256_GCM_SHA384
 
 
 def _ask(trial: Trial, who: str, tree: Tree, address: str, env: dict[str, str] | None = None) -> None:
-    result = run(*old_program(trial, "attached", tree), trial.cookie, address, env=env)
+    result = run(own_program(trial, "attached", tree), trial.cookie, address, env=env)
     trial.expect(result.ok, f"{who}: attached.c fails", result.why)
 
 
 def _check_pair(trial: Trial, who: str, server: Tree, client: Tree) -> None:
     log, env = trial.folder(who) / "log", {"OPENSSL_CONF": str(write_private(trial.work / "policy", ONLY_SHA_384))}
-    trial.spawn([*old_program(trial, "attached", server), trial.cookie], log, env)
+    trial.spawn([own_program(trial, "attached", server), trial.cookie], log, env)
     port = until(f"{who}: it serves", lambda: re.search(r"serves on port (\d+)\n", log.read_text()))[1]
     _ask(trial, who, client, f"127.0.0.1:{port}", env)
 
@@ -37,15 +37,16 @@ def _check_pair(trial: Trial, who: str, server: Tree, client: Tree) -> None:
 def check_attached(trial: Trial) -> None:
     _check_pair(trial, "old-server", trial.old, trial.new)
     _check_pair(trial, "new-server", trial.new, trial.old)
-    node = Node(trial, "parent")
-    node.start(trial.new, more=node.install(*old_program(trial, "attached", trial.old), trial.cookie))
-    _ask(trial, "an old subprocess", trial.old, node.address)
-    node.stop(signal.SIGKILL)
+    for who, parent, child in ("old-subprocess", trial.new, trial.old), ("new-subprocess", trial.old, trial.new):
+        node = Node(trial, "parent", who)
+        node.start(parent, more=node.install(own_program(trial, "attached", child), trial.cookie))
+        _ask(trial, who, child, node.address)
+        node.stop(signal.SIGKILL)
 
 
 def _check_child(trial: Trial, who: str, boss_tree: Tree, host_tree: Tree) -> None:
-    host = Node(trial, "host", who + "/host").start(host_tree, plugins=[old_plugin(trial, "clerk")])
-    boss = Node(trial, "boss", who + "/boss").start(boss_tree, [host], plugins=[old_plugin(trial, "clerk", "supervise")])
+    host = Node(trial, "host", who + "/host").start(host_tree, plugins=[own_plugin(trial, host_tree, "clerk")])
+    boss = Node(trial, "boss", who + "/boss").start(boss_tree, [host], plugins=[own_plugin(trial, boss_tree, "clerk", "supervise")])
     until(f"{who}: the child starts", lambda: "clerks" in host.must("groups"))
     spawned = boss.cli("spawn", "typed", "-t", "60s", '{"key": "rum"}')
     trial.expect(spawned.ok, f"{who}: a kind does not get its typed message", spawned.why)
