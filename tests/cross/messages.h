@@ -2,7 +2,6 @@
 /* messages.h - the two ends of the trials of messages.proto.  They only send
  * and write down; messages.py has the tables and the verdict.
  *
- * Nodes of release 0.3.0 run them too, so all newer functions are weak symbols.
  * A process may start each end once, and runs one trial at a time. */
 #ifndef TESTS_CROSS_MESSAGES_H
 #define TESTS_CROSS_MESSAGES_H
@@ -13,15 +12,6 @@
 #include <string.h>
 
 #include "tests/cross/messages.pb-c.h"
-
-#pragma weak ht_attach
-#pragma weak ht_cast_wait
-#pragma weak ht_detach
-#pragma weak ht_inspect_async
-#pragma weak ht_inspect_wait
-#pragma weak ht_kind_add
-#pragma weak ht_receive_any
-#pragma weak ht_spawn_on_async
 
 #define SIGNALS_MAX 2048  /* in one trial */
 #define PATIENCE_MS 30000 /* only a failure takes so long */

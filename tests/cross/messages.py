@@ -37,8 +37,6 @@ PLACEMENTS = {
     "peer to python": Processes("node", "python", "tcp"),
     "python subprocess to peer": Processes("python subprocess", "node", "tcp"),
     "peer to python subprocess": Processes("node", "python subprocess", "tcp"),
-    "0.3.0 to peer": Processes("0.3.0", "node", "tcp"),
-    "peer to 0.3.0": Processes("node", "0.3.0", "tcp"),
     BESIDE_BUSY: Processes("node", "node", "tcp", busy=True),
     # Shop and bank are subprocesses of the parent.  The other pairs of places are mirror images of these.
     **{f"in memory, {a} to {b}": Memory(a, b) for a, b in [
@@ -55,20 +53,7 @@ LIMITS = [
     Limit(Cells("*reply-*|item-*|down *", "* to python*"), "docs/python.md",
           "An answer, an item of a stream and the result of `monitor()` go straight to the task that awaits them, and "
           "so may overtake messages that are waiting for that task's actor."),
-    Limit(Cells("*-spawn-* *", "*0.3.0*"), "CHANGELOG.md", "Such a node offers no [kinds](docs/kinds.md)"),
     Limit(Cells("* from operator", "in memory*"), "docs/inspect.md", "The commands need a real node."),
-    Limit(Cells("inspect-*", "* to 0.3.0"), "CHANGELOG.md",
-          "`ht_inspect_wait()` and `ht_inspect_async()` give `HT_EUNSUPPORTED`."),
-    Limit(Cells("waiting-*|inspect-*", "0.3.0 to *"), "CHANGELOG.md", "A program that runs in such a node cannot use the newer functions"),
-    Limit(Cells("*-name *|*-unlisted *|forwarded-*|item-*|stop *|kill *|drain *", "0.3.0 to *"), "CHANGELOG.md",
-          "A node of release 0.3.0 or earlier does not keep this order for what it sends to a name, nor for its "
-          "forwards, stream items, stops, kills and drains."),
-]
-
-# These limits concern single pairs, so their patterns are for the names of trials.
-PAIR_LIMITS = [
-    Limit(Cells("*reply-* then drain, *", "* to 0.3.0"), "CHANGELOG.md",
-          "An actor on such a node that is drained may miss the replies that came before the drain."),
 ]
 
 SLICES = {
@@ -106,8 +91,7 @@ def trials_of(second, by_thread, placement):
     trials = [Trial(first, second, load, by_thread) for first in firsts for load in loads_of(first, second)]
     if placement == BESIDE_BUSY and "HT_TRIALS" not in os.environ:
         trials = trials[SIGNALS.index(second) % BUSY_STRIDE::BUSY_STRIDE] or trials[:1]
-    return [trial for trial in trials if table.matches(str(trial), os.environ.get("HT_TRIALS", "*"))
-            and not any(limit.cells.has(str(trial), placement) for limit in PAIR_LIMITS)]
+    return [trial for trial in trials if table.matches(str(trial), os.environ.get("HT_TRIALS", "*"))]
 
 
 def try_pairs(second, by_thread, scene, placement):
@@ -129,4 +113,4 @@ SCENARIOS = {scenario_name(signal, by_thread): functools.partial(try_pairs, sign
              for by_thread in (False, True) for signal in SIGNALS if signal.by_thread or not by_thread}
 SCENARIOS |= {f"{name} from operator": functools.partial(try_command, command) for name, command in COMMANDS.items()}
 
-table.add_cells(__name__, SCENARIOS, {name: name for name in PLACEMENTS}, LIMITS, SLICES, PAIR_LIMITS)
+table.add_cells(__name__, SCENARIOS, {name: name for name in PLACEMENTS}, LIMITS, SLICES)

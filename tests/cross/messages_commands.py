@@ -83,11 +83,7 @@ def stop(a, b):
 
 def run(command, scene, placement):
     a, b = placement.start(scene)
-    if old := {placement.sender: a, placement.receiver: b}.get("0.3.0"):
-        contains(a.run(command.__name__, f"{b.full}:receivers", code=1).err, f"{old.full} runs a release before 0.4.0")
-        contains(b.run("actors").out, "receivers")
-    else:
-        command(a, b)
+    command(a, b)
 
 
 COMMANDS = {command.__name__: functools.partial(run, command) for command in (inspect, tap, stop)}

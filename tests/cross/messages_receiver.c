@@ -249,8 +249,7 @@ static void receivers_open(Messages__Receivers_Service *service,
     trial.node = ht_actor_node(ht_current());
     trial.sender_name = name_of("s", plan->id);
     trial.pauses = plan->slow;
-    trial.loops =
-        plan->id % 2 == 0 && ht_receive_any != NULL && !ends_are_threads;
+    trial.loops = plan->id % 2 == 0 && !ends_are_threads;
     err = await(&lock, is_sender_known) ? spawn_both(plan) : HT_ENOPROC;
     err = err != HT_OK ? err : join("one", plan->id, trial.receiver);
     err = err != HT_OK ? err : join("all", plan->id, trial.receiver);
@@ -307,7 +306,7 @@ ht_err receivers_start(ht_node *node)
                                          .service = &service.base};
     static const ht_behavior brief = {.init = end_at_once};
     const ht_kind_spec kind = {.name = "Brief", .actor.behavior = &brief};
-    ht_err err = ht_kind_add != NULL ? ht_kind_add(node, &kind) : HT_OK;
+    ht_err err = ht_kind_add(node, &kind);
 
     if (err != HT_OK) {
         return err;

@@ -30,7 +30,7 @@ def built(scene: Scene, name: str) -> str:
 
 def released_program(release: str = "0.3.0") -> str:
     """Returns the program `hardtack` of that release."""
-    commit = {"0.3.0": "f02cd00b", "0.4.0": "ce817272", "0.9.0": "8a38cabb", "0.10.0": "bfbbee09", "0.11.0": "55d8e794"}[release]
+    commit = {"0.3.0": "f02cd00b", "0.11.0": "55d8e794"}[release]
     found = [built.parent / "build/debug/bin/hardtack" for built in ROOT.glob(f"build/releases/{commit}*/built")]
     if not found:
         raise Skipped(f"release {release} is not built; `make compat` builds it")

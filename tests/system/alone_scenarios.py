@@ -9,7 +9,6 @@ from harness import contains, equal, scenario, until
 from harness.alone import Alone, Pair, alone_config
 from harness.entities import Load, Postgres, run_load, total
 from harness.node import ROOT
-from harness.subprocesses import released_program
 
 TABLES = "SELECT tablename FROM pg_tables WHERE tablename LIKE 'hardtack%'"
 
@@ -211,7 +210,7 @@ def a_node_on_another_database_serves_nothing(scene):
 
 @scenario
 def a_newcomer_has_the_older_database(scene):
-    """It yields to a node that was serving.  Beside release 0.4.0 the older store has precedence, unless its node is yielding."""
+    """It yields to a node that was serving."""
     server = Postgres(scene)
     server.sql("CREATE DATABASE staging")
     right, wrong = (scene.write(name + ".conf", alone_config(scene, f"{server.conninfo} dbname={name}", types=""))
@@ -223,13 +222,6 @@ def a_newcomer_has_the_older_database(scene):
     stray.run("connect", a.address())
     stray.logged("HT-KV-RIVAL")
     equal((get(a, "motd"), "HT-KV-RIVAL" in a.log()), ("x", False))
-
-    old = scene.node("old", "--connect", stray.address(), config=right, program=released_program("0.4.0"))
-    old.sees(stray)
-    equal((get(old, "motd"), "HT-KV-RIVAL" in old.log()), ("x", False))
-    a.stop()
-    stray.logged("HT-KV-NO-RIVAL")
-    old.logged("HT-KV-RIVAL")
 
 
 @scenario

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`hardtack backup` through members, through other nodes, on PostgreSQL alone, and beside an older release."""
+"""`hardtack backup` through members, through other nodes, and on PostgreSQL alone."""
 import os
 import shutil
 import signal
@@ -10,7 +10,6 @@ from harness import LIMIT_S, contains, equal, scenario, until
 from harness.alone import alone_config
 from harness.entities import Postgres
 from harness.store import FAST, Network, Store
-from harness.subprocesses import released_program
 
 LARGE = "0123456789" * 70000  # It takes three pieces.
 ROLES = """
@@ -156,16 +155,3 @@ def backup_on_postgres_alone(scene):
     file = folder(scene) / "table"
     scene.node("outside", "--connect", node.address()).run("backup", file)
     equal(value(restored(scene, file), "large"), LARGE)
-
-
-@scenario
-def backup_beside_a_release(scene):
-    old = scene.node("old", "--kv-directory", scene.path("old.kv"), "--kv-bootstrap", program=released_program())
-    outside, file = scene.node("outside", "--connect", old.address()), folder(scene) / "mixed"
-    old.run("kv", "put", "kept", "yes")
-    for node in old, outside:
-        contains(node.run("backup", file, code=1).err, "old@test runs a release before 0.4.0; use `hardtack raft snapshot`")
-    new = scene.node("new", "--kv-directory", scene.path("new.kv"), "--connect", old.address(), "--connect", outside.address())
-    old.run("raft", "add", new.full)
-    until("the new member gives the backup", lambda: outside.run("backup", file, code=None).ok)
-    equal(value(restored(scene, file, released_program()), "kept"), "yes")

@@ -20,7 +20,6 @@ from harness.subprocesses import (
     in_background,
     outcome,
     put,
-    released_program,
     running,
     when,
 )
@@ -282,29 +281,3 @@ def install_program(scene, program, *args):
     """The script runs a program with a release of its own."""
     scene.write("next", f"#!/bin/sh\nexec {program} start --name own --cookie-file {scene.make_cookie()} {' '.join(args)}\n", 0o755)
     os.rename(scene.path("next"), scene.path("shop"))
-
-
-@scenario
-def processes_of_an_older_release(scene):
-    old, port = released_program(), scene.reserve_port()
-    install_program(scene, old)
-    node = scene.node("a", config=configure(scene, settings="program = ./shop\nprobation = off"))
-    install_program(scene, scene.program, "--load", f"{scene.plugin('carry')}:{port}")
-    equal("carried" in node.run("upgrade", "shop").out, False, "whether actors were carried")
-    client = Client(scene, port).begin()
-    contains(node.run("upgrade", "shop").out, "; carried 4 actors and 2 descriptors")
-    client.finish()
-    install_program(scene, old)
-    contains(node.run("upgrade", "shop").err, "the new code has Hardtack 0.3.0")
-    equal((client.line(), running(node)["crashes"]), ("goodbye", 0), "the last line, and the crashes")
-    node.stop()
-
-
-@scenario
-def a_node_of_an_older_release(scene):
-    install_program(scene, scene.program, "--load", scene.plugin("carry") + ":quirk")
-    node = scene.node("a", program=released_program(), config=configure(scene, settings="program = ./shop\nprobation = off"))
-    equal(call(node, "Hoard", "quirk"), "600", "open descriptors")
-    node.run("upgrade", "shop")
-    equal((call(node, "Get", "quirk"), running(node)["crashes"]), ("0", 0), "open descriptors, and the crashes")
-    node.stop()

@@ -9,8 +9,8 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import LIMIT_S, ROOT, contains, equal, scenario, until
-from harness.entities import Load, Postgres, await_even_shards, run_load
-from postgres_scenarios import configuration, need_python, orders, released_host, section, stale, states, tallies
+from harness.entities import Load, Postgres, await_even_shards
+from postgres_scenarios import configuration, need_python, orders, section, stale, states, tallies
 
 RING = 12  # as in bank.py
 
@@ -142,20 +142,6 @@ def export_and_rewrite_under_load(scene):
     equal(stale(server), {})
 
 
-@scenario
-def beside_release_0_3_0(scene):
-    """An export also reads what the old host owns.  What needs the help of that host is refused."""
-    program, plugin = released_host(scene, "f02cd00b")
-    new = scene.node("new", "--load", scene.plugin("entity"), config=configuration(scene, "new", store_section(scene)))
-    old = scene.node("old", "--connect", new.address(), "--load", plugin, program=program)
-    await_even_shards([new, old], types=1)
-    run_load(new, "tally/", 24, "Add", callers=8, calls=24)
-    equal([state["n"] for state in exported(new, "tally").values()], [1] * 24)
-    imported(new, "tally", as_lines({"0": {"n": 7}}), "--replace", error="old@test is older")
-    contains(new.run("entities", "pause", "tally", code=1).err, "old@test is older")
-    contains(old.run("entities", "export", "tally", code=1).err, "0.4.0")
-
-
 # ---- purging
 
 
@@ -177,25 +163,6 @@ def purge_in_a_full_store(scene):
     equal(exported(node, "tally"), before)
     node.run("entities", "pause", "tally")
     contains(node.run("entities", "export", "tally", "--raw").out, f'"count":{len(before)}')
-
-
-@scenario
-def purge_beside_release_0_6_0(scene):
-    """The old host deletes nothing, and serves both the marked entities and the deleted ones."""
-    program, plugin = released_host(scene, "1b3a5406")
-    new = scene.node("new", "--load", scene.plugin("entity"), config=configuration(scene, "new", store_section(scene)))
-    imported(new, "tally", as_lines({str(n): {"n": 5} for n in range(24)}))
-    for n in range(24):
-        new.run("entities", "delete", f"tally/{n}")
-        if n == 7:
-            equal(purged(new), 8)
-    old = scene.node("old", "--connect", new.address(), "--load", plugin, program=program)
-    await_even_shards([new, old], types=1)
-    new.run("entities", "purge", "tally", code=1)
-    run_load(new, "tally/", 24, "Add", callers=8, calls=24)
-    old.stop()
-    equal(purged(new, "--empty"), 0)
-    equal([state["n"] for state in exported(new, "tally").values()], [1] * 24)
 
 
 # ---- changing a type

@@ -4,7 +4,7 @@ import os
 import signal
 
 from harness import contains, equal, named_scenario, scenario, until
-from harness.subprocesses import built, configure, released_program
+from harness.subprocesses import built, configure
 
 
 def tally(scene, name, *args, role="", **options):
@@ -173,14 +173,3 @@ def restricted_names(scene, *isolate):
     contains(spawn(edge, a, "b:other", 0, code=1).err, "a restricted node may not choose")
     spawn(x, a, "b:trusted", 5000)
     equal(owner(a, "b:trusted"), 5)
-
-
-@scenario
-def kinds_beside_an_older_release(scene):
-    old = scene.node("old", program=released_program())
-    a = tally(scene, "a", "--connect", old.address())
-    a.sees(old)
-    contains(a.run("spawn", "tally", "--on", old.full, code=1).err, "releases before 0.4.0")
-    contains(old.run("spawn", "tally", code=1).err, "a release before 0.4.0")
-    contains(a.run("spawn", "tally").out, "<a@test.")
-    until("the older node lists the kind", lambda: running(old) == {a.full: 1})

@@ -3,8 +3,10 @@
 import glob
 import os
 import shutil
+from functools import partial
 
 from harness import Node, contains, equal, scenario, until
+from harness.process import run
 from harness.store import FAST, Network, Store
 from harness.subprocesses import released_program
 from kv_load import Load
@@ -212,44 +214,14 @@ def lost_entries(scene):
 
 
 @scenario
-def lost_entries_come_back_under_a_release(scene):
-    """An earlier release ignores the record of the loss, and accepts a snapshot within the same term."""
-    store = Store(scene, network=Network(), settings="election = 20s\ntrailing_entries = 2\n")
-    leader, victim = store.nodes[1], store.nodes[3]
-
-    def row():
-        return next(row for row in leader.run("raft", "status", "--json").json()["members"] if row["node"] == victim.full)
-
-    spoil_last_record(store, 1, 3)
-    # This start does not wait, because the node never becomes ready.
-    victim.process = scene.spawn(*victim.command(*store.arguments(3), port=victim.port, config=store.config), log=victim.log_path)
-    leader.logged("HT-RAFT-LOST")
-    victim.stop()
-    contains(scene.run("raft", "verify", store.directory(3), code=1).err, "has lost entries")
-    victim.program = released_program()
-    store.start(3)
-    for number in range(5):
-        leader.run("kv", "put", "more", str(number))
-    leader.run("raft", "snapshot")
-    until("it has caught up", lambda: row()["lag"] == 0)
-    victim.stop()
-    scene.run("raft", "verify", store.directory(3))
-    victim.program = scene.program
-    store.start(3)
-    leader.run("kv", "put", "more", "at last")
-    until("it takes part", lambda: row()["lag"] == 0 and row()["online"])
-    victim.run("status", "--check")
-
-
-@scenario
 def cut_log_after_a_release(scene):
     """An earlier release moves on to other files of the log, and leaves the record of the newest file out of date."""
     store = Formed(scene, "segment_bytes = 64KiB\n")
     directory, newest = store.directory(1), set()
     for program in (scene.program, released_program(), scene.program):
         node = store.launch(1, (), "--kv-bootstrap", program=program)
-        store.ready(1)
-        node.run("kv", "put", "large", "-", stdin=b"x" * 100000)
+        put = partial(run, program, "kv", "put", "--node", "unix:" + node.socket, "large", "-", stdin=b"x" * 100000)
+        until("the node's own command writes", lambda put=put: put().ok)
         node.stop()
         scene.run("raft", "verify", directory)
         newest.add(newest_log(directory))
@@ -354,10 +326,11 @@ def grow_and_shrink(scene):
     store.write(1)
 
 
-def adopt(scene, program):
+@scenario
+def adoption(scene):
     store = Formed(scene)
     for index in THREE:
-        store.launch(index, (), *["--kv-bootstrap"] * (index == 1), program=program)
+        store.launch(index, (), *["--kv-bootstrap"] * (index == 1))
     store.ready(*THREE)
     store.nodes[1].sees(store.nodes[2], store.nodes[3])  # A node is also ready after its first dial has failed.
     store.write(1)  # A new leader refuses to add a member until it has committed an entry.
@@ -374,13 +347,3 @@ def adopt(scene, program):
     load.stop()
     store.has_voters(*THREE)
     equal(store.creations(), 0)
-
-
-@scenario
-def adoption(scene):
-    adopt(scene, scene.program)
-
-
-@scenario
-def adoption_from_a_release(scene):
-    adopt(scene, released_program())

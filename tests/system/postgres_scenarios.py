@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness import Node, Skipped, contains, equal, named_scenario, scenario, until
+from harness import Node, Skipped, contains, equal, scenario, until
 from harness.entities import Postgres, await_even_shards, run_load
 from harness.node import ROOT
 from harness.subprocesses import is_sanitized
@@ -223,24 +223,15 @@ def copies_that_await_a_migration_are_stale(scene):
 # ---- beside hosts that write no JSON
 
 
-def released_host(scene, commit):
-    """Returns the program of a release, and entity_plugin.c linked with that release's storage."""
-    found = [built.parent / "build/debug" for built in ROOT.glob(f"build/releases/{commit}*/built")]
-    if not found or is_sanitized(scene):
-        raise Skipped("that release is not built without a sanitizer; `make compat` builds it")
-    objects = [Path(scene.build, "tests/system/plugins", name) for name in ("entity_plugin.o", "tally.pb-c.o")]
-    subprocess.run(["cc", "-shared", "-o", scene.path("old.so"), *objects, found[0] / "libhardtack-postgres.a", "-lpq", "-lssl"], check=True)
-    return str(found[0] / "bin/hardtack"), scene.path("old.so")
-
-
-def beside(scene, commit):
+@scenario
+def beside_a_host_without_json(scene):
     """The other host names the database in its code."""
-    program, plugin = released_host(scene, commit) if commit else (scene.program, scene.plugin("entity"))
+    plugin = scene.plugin("entity")
     server = Postgres(scene)
     text = section(server.conninfo, "row") + f"[kv]\ndirectory = {scene.path('kv')}\nbootstrap = yes\n"
     new = scene.node("new", "--load", scene.plugin("entity") + ":assigned", config=configuration(scene, "new", text))
     run_load(new, "row/", 24, "Add", callers=8, calls=24)
-    old = scene.node("old", "--connect", new.address(), "--load", f"{plugin}:{server.conninfo}", program=program)
+    old = scene.node("old", "--connect", new.address(), "--load", f"{plugin}:{server.conninfo}")
     await_even_shards([new, old], types=2)
     new.logged("HT-ENTITY-STALE-JSON")
     # After these reminders, the first ids are written in pieces, which leave the record's number as it is.
@@ -254,10 +245,6 @@ def beside(scene, commit):
     await_even_shards([new], types=2)
     new.run("entities", "rewrite", "row")
     equal((stale(server), {key: state["n"] for key, state in states(server).items()}), ({}, counts))
-
-
-for title, release in {"a_host_without_json": "", "release_0_2_0": "b7a53ca", "release_0_3_0": "f02cd00b"}.items():
-    named_scenario("beside_" + title, release)(beside)
 
 
 # ---- rights, passwords and mistakes

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows of entities in exports, imports, moves, backups and upgrades, and beside release 0.10.0."""
+"""The rows of entities in exports, imports, moves, backups and upgrades."""
 import base64
 import json
 import re
@@ -11,7 +11,6 @@ from concurrent.futures import ThreadPoolExecutor
 from data_scenarios import imported, spawn, store_section
 from harness import LIMIT_S, ROOT, contains, equal, named_scenario, scenario, until
 from harness.entities import Postgres, await_even_shards
-from harness.subprocesses import released_program
 from postgres_scenarios import configuration, need_python, section
 
 ODD = "'\"; --\\%_/\n\x1b[0m \u00e4\U0001f600"
@@ -419,62 +418,3 @@ def a_subprocess_is_upgraded(scene, in_python):
 def run_old(program, node, *words, stdin=""):
     return subprocess.run([program, "entities", *words, "--node", "unix:" + node.socket], input=stdin, env=node.scene.env,
                           capture_output=True, text=True, timeout=LIMIT_S, check=False)
-
-
-@scenario
-def beside_release_0_10_0(scene):
-    program = released_program("0.10.0")
-    new = host(scene, store_section(scene))
-    names = [f"r{n}" for n in range(10, 22)]
-    rows = [line for name in names for line in lines_of(name, 3)]
-    imported(new, "diary", as_text(rows))
-    raw = run_old(program, new, "export", "diary", "--raw")
-    equal((raw.returncode, "it has rows" in raw.stderr), (1, True), raw.stderr)
-    equal(run_old(program, new, "import", "diary", "--replace", stdin=export(new, "diary", "--raw")).returncode, 1)
-
-    front = scene.node("front", "--connect", new.address(), config=configuration(scene, "front", "[entities]\n"), program=program)
-    call(front, "r10", "Sum")
-    for options in [], ["--raw"]:
-        contains(front.run("entities", "export", "diary", *options, code=1).err, "0.11.0")
-
-    old = host(scene, "", "--connect", new.address(), name="old", program=program)
-    await_even_shards([new, old], types=1)
-    equal(imported(new, "diary", as_text({"id": f"p{n}", "state": {"title": "t"}} for n in range(12))), (12, 0, 0))
-    for words in ["diary", "--prefix", "p"], ["diary", "--prefix", "p", "--raw"]:
-        equal({export(node, *words) for node in (new, old, front)}, {run_old(program, old, "export", *words).stdout})
-    answers = [call(new, name, "Sum", code=None) for name in names]
-    equal({(answer.ok, "format version 2" in answer.err) for answer in answers}, {(True, False), (False, True)})
-    imported(new, "diary", as_text(rows), "--replace", error="old@test is older")
-    same(parsed(export(new, "diary", "--prefix", "r")), rows)
-    old.stop()
-    equal({summary(new, name) for name in names}, {("", 3, 180)})
-
-
-@named_scenario("rollback_in_the_store_to_release_0_10_0", False)
-@named_scenario("rollback_in_postgres_to_release_0_10_0", True)
-def rollback(scene, in_postgres):
-    program = released_program("0.10.0")
-    text = store_section(scene) + (section(Postgres(scene).conninfo, "diary") if in_postgres else "")
-    node = host(scene, text)
-    wanted = populate(node)
-    fill(node, "deleted", 3)
-    node.run("entities", "delete", "diary/deleted")
-    fill(node, "unfinished", 2 * MANY)
-    node.kill()
-
-    old = host(scene, text, program=program)
-    for name in "bare", "long", "unfinished":
-        contains(call(old, name, "Name", code=1, title="lost").err, "format version 2")
-    call(old, "plain", "Name", title="plain")
-    call(old, "deleted", "Name", title="")
-    for words in ["delete", "diary/long"], ["export", "diary"], ["rewrite", "diary"]:
-        contains(old.run("entities", *words, code=1).err, "format version 2")
-    old.run("entities", "purge", "diary", "--empty")
-    front = scene.node("front", "--connect", old.address(), config=configuration(scene, "front", "[entities]\n"))
-    call(front, "plain", "Name", title="plain")
-    equal(parsed(export(front, "diary/plain")), wanted[-1:])
-    old.stop()
-
-    node = host(scene, text)
-    equal((summary(node, "unfinished")[1], posts(node)), (2 * MANY, 3))
-    same(parsed(export(node, "diary")), wanted + lines_of("unfinished", 2 * MANY))

@@ -61,28 +61,6 @@ def an_upgrade_notes_a_changed_table(scene):
     equal((result["warnings"], result["notes"]), ("", ""))
 
 
-@scenario
-def rollback_to_release_0_11_0(scene):
-    """The old release needs a plugin without tables.  It keeps the history of the type, so the rows are still protected afterwards."""
-    program, store = released_program("0.11.0"), store_section(scene)
-    node = start_meters(scene, meter_code(scene, "reading"), store)
-    call(node, "a", "Put", key="r/1", centi=2150)
-    node.stop()
-
-    old = start_meters(scene, meter_code(scene, "bytes"), store, program=program)
-    call(old, "a", "Put", key="r/2", centi=-50)
-    equal(total(old), 2100)
-    upgrade(old, "reading", code=1)
-    old.logged("ht_entity_type")
-    equal(total(old), 2100)
-    old.stop()
-
-    node = start_meters(scene, meter_code(scene, "bytes"), store)
-    equal(total(node), 2100)
-    contains(upgrade(node, "zigzag", code=1).err, "has a row that stores r.centi as int32")
-    equal((upgrade(node, "reading").err, total(node)), ("", 2100))
-
-
 def released_room(scene, program):
     """Compiles the example room from the sources of the release that has this program."""
     build = Path(program).parents[1]

@@ -9,11 +9,6 @@
 
 #include "diary.pb-c.h"
 
-/* Release 0.10.0 lacks these, and must load the plugin too. */
-#pragma weak ht_entity_put_row
-#pragma weak ht_entity_clear_rows
-#pragma weak ht_entity_list_rows
-
 #define HOUR_MS 3600000
 
 struct sum {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* feed_plugin - hosts the type "feed" of feed.proto.  With the argument "old"
- * it does not set `streams`, so that release 0.9.0 can load it. */
+ * it does not set `streams`. */
 #include <hardtack/entity.h>
 #include <hardtack/plugin.h>
 #include <stdlib.h>

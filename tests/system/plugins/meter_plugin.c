@@ -9,11 +9,6 @@
 #include "meter.pb-c.h"
 #include "meter2.pb-c.h"
 
-/* Release 0.11.0 lacks these, and must load the plugin too. */
-#pragma weak ht_entity_put_message
-#pragma weak ht_entity_unpack_rows
-#pragma weak ht_service_reply
-
 #define TABLE(table, message)                                                  \
     {                                                                          \
         .name = (table), .type = &meter__##message##__descriptor               \

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* names_plugin - an actor for each word of its arguments, which is the actor's
- * name and that of its group.  It answers every call with that name.
- *
- * It uses only what 0.1.0 had, because tests/compat builds it for that too. */
+ * name and that of its group.  It answers every call with that name. */
 #include <hardtack/plugin.h>
 #include <stdlib.h>
 #include <string.h>
