@@ -95,9 +95,7 @@ static void *open_object(const char *path, const struct hti_code *code)
              message,
              strstr(message, "undefined symbol: ht_") == NULL
                  ? ""
-                 : "; it was built for another release.  If that is the "
-                   "first one (f5beb42), compile it again with -include "
-                   "hardtack/compat.h");
+                 : "; compile it again for release " HT_VERSION);
     return NULL;
 }
 

@@ -20,8 +20,6 @@
 /* The maximum length of name@host.  It leaves room for the port, which is
  * appended when the name is sent to peers. */
 #define FULL_NAME_BYTES_MAX (HTI_NAME_BYTES_MAX - (int)sizeof("65535"))
-/* The value of sizeof(ht_config) in the first release. */
-#define FIRST_RELEASE_BYTES 264
 
 ht_err hti_settings_check(const ht_setting *settings, void *base, size_t size)
 {
@@ -92,32 +90,8 @@ static bool uses_reserved_fields(const ht_config *config)
     return more;
 }
 
-/* Returns whether `config` appears to have `hidden` set and to use the current
- * layout of ht_config, rather than that of the first release.  The first
- * release had a pointer where the `hidden` and `transitive` flags are now, and
- * its low bytes are very unlikely to look like two booleans. */
-static bool is_surely_hidden(const ht_config *config)
-{
-    const uint8_t *bytes = (const uint8_t *)config;
-
-    return bytes[offsetof(ht_config, hidden)] == 1 &&
-           bytes[offsetof(ht_config, transitive)] <= 1;
-}
-
 static ht_err copy_struct(struct hti_settings *s, const ht_config *config)
 {
-    /* Detect a program built against the first release, whose ht_config was
-     * shorter and had its size, or 0, where `name` is now.  Because that struct
-     * is shorter, nothing else may be read before this check. */
-    if ((uintptr_t)config->name == FIRST_RELEASE_BYTES ||
-        (config->name == NULL && config->hostname != NULL &&
-         !is_surely_hidden(config))) {
-        return hti_start_fail(HT_ECONFIG,
-                              "name is missing: set ht_config.name, or hidden "
-                              "for a client. If the program sets a name, it "
-                              "was built with outdated headers, and must be "
-                              "compiled again with -include hardtack/compat.h");
-    }
     if (uses_reserved_fields(config)) {
         return hti_start_fail(HT_EINVAL, "config is of a newer library");
     }
@@ -178,7 +152,9 @@ static ht_err check_name(struct hti_settings *s)
         }
     }
     if (s->c.name == NULL) {
-        return hti_start_fail(HT_ECONFIG, "name is missing");
+        return hti_start_fail(HT_ECONFIG,
+                              "name is missing: set ht_config.name, "
+                              "or hidden for a client");
     }
     if (!is_name(s->c.name)) {
         return hti_start_fail(HT_ECONFIG, "name must be " HTI_NODE_PART_RULE);
