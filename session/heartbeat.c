@@ -217,8 +217,7 @@ ht_err hti_heartbeat_on_ping(struct hti_session *s,
         at.nanos = ping->timestamp->nanos;
         pong.timestamp = &at;
     }
-    if ((s->peer.capabilities & ~s->self->lacks & HTI_CAP_MEMBERS) != 0 &&
-        s->ops->health != NULL) {
+    if (s->peer.hardtack && s->ops->health != NULL) {
         struct hti_health local;
 
         s->ops->health(s->arg, &local);

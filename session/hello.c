@@ -13,12 +13,6 @@
 #include "base/text/utf8.h"
 #include "session/session_internal.h"
 
-#define CAPABILITIES                                                           \
-    (HTI_CAP_EXTENSIONS | HTI_CAP_FRAGMENTS | HTI_CAP_STREAM | HTI_CAP_FLOW |  \
-     HTI_CAP_MEMBERS | HTI_CAP_DENIALS | HTI_CAP_RUNS | HTI_CAP_NAMESAKES |    \
-     HTI_CAP_USERS | HTI_CAP_LISTS | HTI_CAP_VOUCHING | HTI_CAP_MANY_GROUPS |  \
-     HTI_CAP_FLUSH | HTI_CAP_RENEW)
-
 /* ---- our Hello ----------------------------------------------------------- */
 
 static void set_address(struct hti_local_hello *local, const char *address)
@@ -40,9 +34,9 @@ void hti_local_hello_init(struct hti_local_hello *local,
 
     hardtack__wire__hello__init(hello);
     hello->has_version = true;
-    hello->version = HTI_HELLO_VERSION;
+    hello->version = HT_RELEASE;
     hello->has_capabilities = true;
-    hello->capabilities = CAPABILITIES & ~self->lacks;
+    hello->capabilities = (HTI_CAP_REQUIRED | HTI_CAP_STREAM) & ~self->lacks;
     hello->has_instance = true;
     hello->instance = hti_pb_bytes(self->instance, HTI_INSTANCE_BYTES);
     hello->has_incarnation = self->incarnation != 0;
@@ -104,8 +98,8 @@ bool hti_session_accepts_ractor(const struct hti_session *s)
 
 bool hti_session_peer_is_replaced(const struct hti_session *s)
 {
-    return (s->peer.capabilities & HTI_CAP_NAMESAKES) != 0 &&
-           s->ops->is_replaced != NULL && s->ops->is_replaced(s->arg, &s->peer);
+    return s->peer.hardtack && s->ops->is_replaced != NULL &&
+           s->ops->is_replaced(s->arg, &s->peer);
 }
 
 /* Checks that the configuration allows this kind of peer (Hardtack or ractor),
@@ -166,6 +160,12 @@ static ht_err store_hello(struct hti_session *s, const Hardtack__Wire__Hello *m)
                                 "nonce or a sane frame limit",
                                 hti_session_peer_label(s, label));
     }
+    if (hti_hello_is_too_old(m)) {
+        return hti_session_fail(s, HT_EUNSUPPORTED,
+                                "%s runs release 0.6.0 or older; upgrade it to "
+                                "0.12.0 first",
+                                hti_session_peer_label(s, label));
+    }
     if (peer->is_delimited) {
         return hti_session_fail(s, HT_EPROTO,
                                 "%s sent a Hello in the frames of an old "
@@ -173,7 +173,6 @@ static ht_err store_hello(struct hti_session *s, const Hardtack__Wire__Hello *m)
                                 hti_session_peer_label(s, label));
     }
     peer->hardtack = true;
-    peer->version = m->version;
     peer->capabilities = m->capabilities;
     peer->incarnation = m->incarnation;
     peer->flags = m->flags;

@@ -205,7 +205,7 @@ ht_err hti_session_fragment(struct hti_session *s,
     struct lane *lane = NULL;
     ht_err err = HT_OK;
 
-    if ((s->peer.capabilities & HTI_CAP_FRAGMENTS) == 0) {
+    if (!s->peer.hardtack) {
         return HT_OK; /* not negotiated; ignore it as ractor would */
     }
     if (s->reassembly == NULL) {

@@ -410,7 +410,7 @@ static ht_err receive_extension(struct hti_session *s, ht_bytes body)
     struct hti_decoded d;
     ht_err err;
 
-    if ((s->peer.capabilities & HTI_CAP_EXTENSIONS) == 0) {
+    if (!s->peer.hardtack) {
         return HT_OK; /* not negotiated; ignore it as ractor would */
     }
     err = hti_decode(&hardtack__wire__extension__descriptor, body, &d);
@@ -641,12 +641,9 @@ ht_err hti_session_end(struct hti_session *session)
             "wait there, or we are not wanted",
             peer, waiting_for(session));
     case HTI_SESSION_ACK:
-        /* A wrong cookie can be ruled out here: either the transport has
-         * already authenticated us, or the peer would have reported the failure
-         * explicitly. */
-        if (session->mode == HTI_MODE_COOKIE ||
-            session->mode == HTI_MODE_PEERCRED ||
-            hti_session_reports_denials(session)) {
+        /* A wrong cookie can be ruled out here: a Hardtack node would have
+         * reported it. */
+        if (session->peer.hardtack) {
             return hti_session_fail(session, HT_ENOCONN,
                                     "%s closed before sending %s", peer,
                                     waiting_for(session));

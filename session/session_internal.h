@@ -32,7 +32,6 @@
 
 #define HTI_RACTOR_PING_MIN_MS 1000
 #define HTI_RACTOR_PING_MAX_MS 5000
-#define HTI_HELLO_VERSION      1
 
 /* The values of ServerStatus.status, as defined by ractor. */
 enum hti_status {
@@ -214,6 +213,14 @@ ht_err hti_session_check_name(struct hti_session *s);
 ht_err hti_session_unexpected(struct hti_session *s,
                               const Hardtack__Wire__AuthenticationMessage *m);
 
+/* Returns whether the sender of a Hello runs a release that we cannot work
+ * with.  Releases 0.7.0 to 0.12.0 all send the same Hello. */
+static inline bool hti_hello_is_too_old(const Hardtack__Wire__Hello *hello)
+{
+    return hello != NULL &&
+           (hello->capabilities & HTI_CAP_REQUIRED) != HTI_CAP_REQUIRED;
+}
+
 /* ---- resume.c ----------------------------------------------------------- */
 
 /* Our Resume message, together with the storage that it points to. */
@@ -221,13 +228,6 @@ struct hti_local_resume {
     Hardtack__Wire__Resume m;
     uint8_t proof[HTI_MAC_BYTES], ticket[HTI_TICKET_BYTES];
 };
-/* Returns whether both sides have HTI_CAP_DENIALS.  If so, the acceptor reports
- * authentication failures explicitly, so the initiator can distinguish a
- * refusal from a dropped connection. */
-static inline bool hti_session_reports_denials(const struct hti_session *s)
-{
-    return (s->peer.capabilities & ~s->self->lacks & HTI_CAP_DENIALS) != 0;
-}
 /* Returns whether the link can be resumed on a new connection, which requires
  * HTI_CAP_STREAM on both sides. */
 bool hti_session_resumes(const struct hti_session *s);

@@ -16,10 +16,7 @@
 /* A node is charged one millisecond of simulated time after running this many
  * scheduler rounds or background jobs in a row.  Otherwise, an actor that keeps
  * sending messages to itself would prevent the clock from advancing. */
-#define TURNS_IN_A_MS 1024
-#define OLDER_LACKS                                                            \
-    (HTI_CAP_MEMBERS | HTI_CAP_STREAM | HTI_CAP_FLOW | HTI_CAP_RUNS |          \
-     HTI_CAP_USERS | HTI_CAP_LISTS | HTI_CAP_VOUCHING | HTI_CAP_FLUSH)
+#define TURNS_IN_A_MS  1024
 #define STUCK_AFTER_MS 3600000
 #define NS_IN_A_MS     1000000u
 
@@ -195,11 +192,11 @@ static void override_config(struct sim_node *n, const char *name, ht_config *c)
 
 static ht_err boot(struct sim_node *n, ht_config config)
 {
-    const struct hti_platform platform = {.host = &host,
-                                          .io = &sim_cluster_io,
-                                          .arg = n,
-                                          .lacks =
-                                              n->is_older ? OLDER_LACKS : 0};
+    const struct hti_platform platform = {
+        .host = &host,
+        .io = &sim_cluster_io,
+        .arg = n,
+        .lacks = n->never_resumes ? HTI_CAP_STREAM : 0};
     char name[sizeof(n->name)] = "";
 
     memcpy(name, n->name, strcspn(n->name, "@"));

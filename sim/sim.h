@@ -85,7 +85,7 @@ struct sim_node {
     uint64_t ahead_ms;
     bool draining;
     bool hidden;
-    bool is_older;        /* uses the previous release's protocol */
+    bool never_resumes;   /* its links do not resume */
     bool is_lossy;        /* half of the node's packets are lost */
     bool is_off;          /* powered off: dials time out, and are not refused */
     bool has_late_answer; /* a late name service reply awaits the next lookup */

@@ -135,9 +135,7 @@ static ht_err ask_kind(ht_actor *self,
 
 /* ---- moving ------------------------------------------------------------- */
 
-/* Records whether the child's node accepted our request to retire the child.
- * Nodes running release 0.6.0 or older reject it, and the child then ends with
- * its node. */
+/* Records whether the child's node accepted our request to retire the child. */
 static void on_retire_answer(ht_actor *self, const ht_reply *reply, void *arg)
 {
     struct child_proxy *d = self->state;
@@ -214,7 +212,7 @@ static void on_drain_answer(ht_actor *self, const ht_reply *reply, void *arg)
 /* Asks a child in another process to drain.  This node's own drain did not wait
  * for such a child, so the child may use the remaining drain time to reply to
  * its calls.  Returns false if no request was sent, for example because that
- * time is up.  Nodes running release 0.4.0 reject the request. */
+ * time is up. */
 static bool ask_to_drain(ht_actor *self, uint64_t now_ms)
 {
     const struct child_proxy *d = self->state;

@@ -20,7 +20,7 @@ void hti_namesake_tell(struct hti_link *link)
     Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
     Hardtack__Wire__Replaced m = HARDTACK__WIRE__REPLACED__INIT;
 
-    if (link->capabilities & HTI_CAP_NAMESAKES) {
+    if (link->hardtack) {
         ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_REPLACED;
         ext.replaced = &m;
         hti_link_push(link, hti_frame_ext(&ext, HTI_PAIR_CONTROL));

@@ -106,21 +106,15 @@ static void ask_to_dial(struct hti_cluster *c, uint64_t handle)
 
 /* Starts moving a link to a new connection, and returns whether the peer must
  * be asked to dial.  After a failed move both nodes dial, since either one may
- * have become unable to reach the other.  A peer running an older release
- * cannot be asked, and redials only when the connection closes. */
+ * have become unable to reach the other. */
 static bool
 begin_move(struct hti_cluster *c, struct hti_link *link, uint64_t now_ms)
 {
-    bool can_ask = (link->capabilities & HTI_CAP_RENEW) != 0;
     bool has_failed = link->moved_ms != 0;
-    bool dials =
-        (link->initiated || !can_ask || has_failed) && hti_dials_renew(c, link);
+    bool dials = (link->initiated || has_failed) && hti_dials_renew(c, link);
 
     link->moved_ms = now_ms;
-    if (!can_ask && (!dials || (has_failed && !link->initiated))) {
-        close_outdated(link, NULL);
-    }
-    return can_ask && (!dials || has_failed);
+    return !dials || has_failed;
 }
 
 static bool has_moved(struct hti_link *link, uint64_t now_ms)

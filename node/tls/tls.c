@@ -238,15 +238,12 @@ static ht_err explain(struct hti_tls_conn *conn)
             return reasons[i].err;
         }
     }
-    /* Hardtack releases before 0.5.0 also send this alert for an unknown
-     * cookie. */
     if (reason == ALERT(SSL_AD_HANDSHAKE_FAILURE) &&
         (who & DIALS_WITH_COOKIE) != 0) {
         snprintf(conn->why, sizeof(conn->why),
-                 "%s: no cipher or group in common, or peer does not know our "
-                 "cookie and is older than 0.5.0",
+                 "%s: no cipher or group in common",
                  text == NULL ? "TLS failed" : text);
-        return HT_EAUTH;
+        return HT_ETLS;
     }
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
         snprintf(

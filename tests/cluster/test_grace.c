@@ -9,12 +9,12 @@ static struct pipe_node *a, *b, *c;
 static struct probe pa, pb, pc;
 
 /* A mesh in which no further connection can be made. */
-static void start(uint64_t c_lacks)
+static void start(void)
 {
     w = pipe_new(1);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", NULL);
-    c = pipe_start(w, "c", &(struct pipe_opts){.lacks = c_lacks});
+    c = pipe_start(w, "c", NULL);
     pa = pb = pc = (struct probe){0};
     CHECK_OK(probe_spawn(a, "pa", false, &pa));
     CHECK_OK(probe_spawn(b, "pb", false, &pb));
@@ -60,7 +60,7 @@ static void goes_down_between(uint64_t from_ms, uint64_t to_ms)
 
 TEST(test_nobody_hears_it)
 {
-    start(0);
+    start();
     silence(a, b, true);
     silence(c, b, true);
     goes_down_between(3900, 5000);
@@ -71,7 +71,7 @@ TEST(test_nobody_hears_it)
 
 TEST(test_a_witness_hears_it)
 {
-    start(0);
+    start();
     silence(a, b, true);
     CHECK_OK(probe_cast(a, &pa, ht_find(a->node, "pb"), "Waits"));
     pipe_run(w, 12000);
@@ -85,7 +85,7 @@ TEST(test_a_witness_hears_it)
 
 TEST(test_the_witness_loses_it_too)
 {
-    start(0);
+    start();
     silence(a, b, true);
     pipe_run(w, 7000);
     silence(c, b, true);
@@ -95,12 +95,12 @@ TEST(test_the_witness_loses_it_too)
 
 TEST(test_a_lost_connection)
 {
-    start(0);
+    start();
     pipe_break(a, b);
     goes_down_between(2900, 3000);
     pipe_free(w);
 
-    start(0);
+    start();
     pipe_break(a, b);
     pipe_break(c, b);
     goes_down_between(900, 1000);
@@ -142,18 +142,9 @@ TEST(test_only_the_acceptor_notices_a_cut)
     pipe_free(w);
 }
 
-TEST(test_the_release_before_is_no_witness)
-{
-    start(HTI_CAP_MEMBERS);
-    silence(a, b, true);
-    goes_down_between(3900, 5000);
-    CHECK(!says("c@test"));
-    pipe_free(w);
-}
-
 TEST(test_most_links_are_silent)
 {
-    start(0);
+    start();
     silence(a, b, true);
     silence(a, c, true);
     pipe_run(w, 5000);
@@ -204,7 +195,7 @@ TEST(test_the_silence_of_a_role_does_not_count)
 
 TEST(test_after_a_standstill)
 {
-    start(0);
+    start();
     silence(a, b, true);
     silence(c, b, true);
     pipe_stand_still(w, 60000);
@@ -232,7 +223,7 @@ TEST(test_a_broken_link_is_chosen_last)
 {
     unsigned keys;
 
-    start(0);
+    start();
     keys = routes_to_b(HT_BY_KEY);
     pipe_break(a, b);
     CHECK(routes_to_b(HT_BY_TURN) == 0 && routes_to_b(HT_BY_LOAD) == 0);

@@ -334,71 +334,11 @@ TEST(test_a_role_is_told_only_the_ends_of_members_that_it_may_see)
 
 /* ---- a new certificate -------------------------------------------------- */
 
-/* These peers dial only when their connection closes.  test_renew.c has the
- * others. */
-static const struct pipe_opts older = {.lacks = HTI_CAP_RENEW};
-
 static void renew_devices(void)
 {
     for (unsigned i = 0; i < DEVICES; i++) {
         CHECK(hti_link_conn_renew(link_of(hub, devices[i])->writer));
     }
-}
-
-TEST(test_links_move_a_few_at_a_time_and_lose_nothing)
-{
-    struct probe sinks[DEVICES] = {{0}};
-    unsigned most = 0, rounds = 0;
-
-    begin(7);
-    join_devices(older);
-    for (unsigned i = 0; i < DEVICES; i++) {
-        CHECK_OK(probe_spawn(devices[i], NULL, false, &sinks[i]));
-        sinks[i].ref.node = link_of(hub, devices[i])->handle;
-    }
-    pipe_set_latency(w, 20);
-    renew_devices();
-    for (; watcher.resumed < DEVICES; rounds++) {
-        CHECK(rounds < 200);
-        for (unsigned i = 0; i < DEVICES; i++) {
-            CHECK_OK(ht_cast(hub->node, sinks[i].ref, "Count", NULL, 0));
-        }
-        pipe_run(w, 10);
-        if (watcher.broken - watcher.resumed > most) {
-            most = watcher.broken - watcher.resumed;
-        }
-    }
-    pipe_run(w, 3000);
-    CHECK(most == 8 && watcher.broken == DEVICES);
-    assert_int_equal(watcher.downs_of_nodes, 0);
-    for (unsigned i = 0; i < DEVICES; i++) {
-        assert_int_equal(sinks[i].casts, rounds);
-    }
-    end(NULL); /* The probes are on this stack. */
-}
-
-/* A silent link keeps its connection, and moves when it is heard again. */
-TEST(test_silent_links_do_not_hold_up_the_move)
-{
-    enum { SILENT = 10 };
-
-    begin(8);
-    join_devices(older);
-    pipe_set_listening(hub, false);
-    for (unsigned i = 0; i < SILENT; i++) {
-        pipe_stall(devices[i], hub, true);
-    }
-    pipe_run(w, 3100);
-    assert_int_equal(watcher.broken, SILENT);
-    pipe_set_listening(hub, true);
-    renew_devices();
-    pipe_run(w, 200);
-    CHECK(watcher.broken == DEVICES && watcher.resumed == DEVICES - SILENT);
-    for (unsigned i = 0; i < SILENT; i++) {
-        pipe_stall(devices[i], hub, false);
-    }
-    pipe_run(w, 3000);
-    CHECK(watcher.resumed == DEVICES + SILENT && watcher.downs_of_nodes == 0);
 }
 
 TEST(test_links_that_could_not_resume_are_not_moved)

@@ -87,26 +87,6 @@ TEST(test_a_leaving_node_is_chosen_last)
     pipe_free(w);
 }
 
-/* 0.1.0 does not know Leave. */
-TEST(test_an_older_node_sees_empty_groups)
-{
-    struct pipe_opts older = {.lacks = HTI_CAP_MEMBERS};
-    struct pipe_world *w = pipe_new(2);
-    struct pipe_node *a = pipe_start(w, "a", &older);
-    struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct probe on_b = {0};
-
-    join(b, &on_b);
-    CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
-    pipe_settle(w);
-    CHECK(picks(a, &on_b));
-    hti_cluster_leave(b->cluster, 5000, "upgrade");
-    pipe_settle(w);
-    CHECK(ht_group_members(a->node, NULL, "g", NULL, 0) == 0);
-    CHECK(ht_group_members(b->node, NULL, "g", NULL, 0) == 1);
-    pipe_free(w);
-}
-
 /* Not by either side, nor by what a third node tells. */
 TEST(test_a_disconnect_is_not_undone)
 {

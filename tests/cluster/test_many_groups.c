@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node has more groups than older releases allow. */
+/* A node has more than 65,536 groups. */
 #include <hardtack/follow.h>
 
 #include "actor/state/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/pipe.h"
 
-#define GROUPS (HTI_OLD_GROUPS_MAX + 1)
+#define GROUPS 65537u
 
-static unsigned joins, leaves, warnings;
+static unsigned joins, leaves;
 
 static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -31,16 +31,6 @@ static ht_err count_event(ht_actor *self, const ht_event *event)
 }
 
 static void
-count_warning(ht_log_level level, const char *id, const char *text, void *arg)
-{
-    (void)level, (void)arg;
-    if (strcmp(id, "HT-NODE-GROUPS") == 0) {
-        CHECK(strstr(text, "old@") != NULL);
-        warnings++;
-    }
-}
-
-static void
 add_groups(ht_node *node, unsigned from, unsigned end, bool unlisted)
 {
     static const ht_behavior user = {.handle = ignore};
@@ -58,34 +48,18 @@ add_groups(ht_node *node, unsigned from, unsigned end, bool unlisted)
     }
 }
 
-static struct pipe_node *
-add_peer(struct pipe_world *w, const char *name, uint64_t lacks)
-{
-    struct pipe_node *peer =
-        pipe_start(w, name, &(struct pipe_opts){.lacks = lacks});
-
-    CHECK_OK(pipe_connect(peer, "a:1", NULL, true, NULL, NULL));
-    pipe_run(w, 10000);
-    return peer;
-}
-
-/* The parts share one test, because so many groups are costly to make. */
-TEST(test_a_follower_gets_all_and_an_older_peer_causes_one_warning)
+TEST(test_a_follower_gets_all)
 {
     static const ht_behavior follower = {
         .init = follow, .handle = ignore, .on_event = count_event};
     struct pipe_world *w = pipe_new(1);
     struct pipe_node *a = pipe_start(w, "a", NULL), *b;
 
-    hti_log_init(&a->node->log, count_warning, NULL, HT_LOG_WARN);
-    add_groups(a->node, 1, GROUPS, false);
+    add_groups(a->node, 0, GROUPS, false);
     add_groups(a->node, GROUPS, GROUPS + 5, true);
-    b = add_peer(w, "b", 0);
-    (void)add_peer(w, "old", HTI_CAP_MANY_GROUPS);
-    assert_int_equal(warnings, 0);
-    add_groups(a->node, 0, 1, false);
-    pipe_run(w, 30000);
-    assert_int_equal(warnings, 1);
+    b = pipe_start(w, "b", NULL);
+    CHECK_OK(pipe_connect(b, "a:1", NULL, true, NULL, NULL));
+    pipe_run(w, 10000);
 
     pipe_hold(b, true);
     CHECK_OK(ht_spawn(b->node, &(ht_actor_spec){.behavior = &follower}, NULL));

@@ -161,19 +161,6 @@ TEST(test_a_device_that_loses_its_name_gives_its_link_up)
     }
 }
 
-TEST(test_a_device_without_denials_is_closed_after_the_proofs)
-{
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        begin(seed);
-        allow_names("fan@*");
-        of_device.lacks = HTI_CAP_DENIALS;
-        start_device();
-        pipe_run(w, 2000);
-        CHECK(hti_rt_find_node(hub->node, device->name) == 0);
-        assert_non_null(strstr(hub_warning, "authenticated, and not kept"));
-    }
-}
-
 /* In the odd seeds, the hub still has a link to the device's last run. */
 TEST(test_a_device_with_its_own_name_resumes_and_restarts_at_once)
 {

@@ -15,12 +15,12 @@ static void dial_with_certificates(struct pipe_node *from, struct pipe_node *to)
     pipe_run(w, 3 * SECOND);
 }
 
-static void connect_pair(unsigned seed, uint64_t lacks)
+static void connect_pair(unsigned seed)
 {
     begin(seed);
     pipe_set_certificates(w);
     pipe_set_latency(w, 1 + seed * 7 % 200);
-    dialler = start("dialler", &(struct pipe_opts){.lacks = lacks}, NULL);
+    dialler = start("dialler", NULL, NULL);
     acceptor = start("acceptor", NULL, NULL);
     watch(dialler, &on_dialler);
     watch(acceptor, &on_acceptor);
@@ -65,7 +65,7 @@ static void check_moved(unsigned breaks)
 TEST(test_either_or_both_renew_and_the_link_never_breaks)
 {
     for (unsigned seed = 0; seed < 120; seed++) {
-        connect_pair(seed, 0);
+        connect_pair(seed);
         if (seed % 2 == 0) {
             dial_with_certificates(acceptor, dialler);
         }
@@ -82,7 +82,7 @@ TEST(test_the_old_connection_stays_while_no_new_one_can_be_made)
 {
     unsigned dials;
 
-    connect_pair(1, 0);
+    connect_pair(1);
     pipe_set_listening(acceptor, false);
     dials = pipe_dials(w);
     renew(acceptor);
@@ -96,24 +96,12 @@ TEST(test_the_old_connection_stays_while_no_new_one_can_be_made)
 TEST(test_a_cut_during_a_move_loses_nothing)
 {
     for (unsigned seed = 0; seed < 30; seed++) {
-        connect_pair(seed, 0);
+        connect_pair(seed);
         renew(seed % 2 == 0 ? dialler : acceptor);
         cast_both_ways_for(seed % 7 * 100);
         pipe_break(dialler, acceptor);
         check_moved(1);
     }
-}
-
-TEST(test_the_link_breaks_only_if_an_older_peer_must_dial)
-{
-    connect_pair(1, HTI_CAP_RENEW);
-    renew(acceptor);
-    check_moved(1);
-
-    connect_pair(1, HTI_CAP_RENEW);
-    dial_with_certificates(acceptor, dialler);
-    renew(acceptor);
-    check_moved(0);
 }
 
 TEST(test_a_hub_moves_eight_links_at_a_time)
@@ -122,7 +110,7 @@ TEST(test_a_hub_moves_eight_links_at_a_time)
     struct hti_link *link;
     size_t most = 0;
 
-    connect_pair(3, 0);
+    connect_pair(3);
     for (unsigned i = 1; i < PEERS; i++) {
         dial_with_certificates(
             start((char[]){(char)('a' + i), '\0'}, NULL, NULL), acceptor);

@@ -124,16 +124,6 @@ TEST(test_a_command_gets_no_directory_and_calls_by_name)
     CHECK(members() == 0 && ht_ref_is_none(ht_find(peer->node, "server")));
 }
 
-TEST(test_an_older_peer_gets_no_more_members_from_a_node_that_leaves)
-{
-    start((struct pipe_opts){.lacks = HTI_CAP_MEMBERS});
-    begin_to_meet();
-    hti_cluster_leave(hub->cluster, 1000, "test");
-    pipe_run(w, 100);
-    CHECK(at_peer.ups == 1);
-    assert_int_equal(members(), 0);
-}
-
 TEST(test_a_leave_that_comes_before_the_first_entry_is_remembered)
 {
     static struct probe at_other;

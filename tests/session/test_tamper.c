@@ -96,7 +96,7 @@ static void alter_hello(Hardtack__Wire__Hello *h, enum field field)
     if (field == HELLO_VERSION) {
         h->version++;
     } else if (field == HELLO_CAPABILITIES) {
-        h->capabilities ^= HTI_CAP_FRAGMENTS;
+        h->capabilities ^= UINT64_C(1) << 63;
     } else if (field == HELLO_INSTANCE) {
         h->instance.data[0] ^= 1;
     } else if (field == HELLO_INCARNATION) {

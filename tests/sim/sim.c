@@ -7,9 +7,9 @@
 
 #include "tests/sim/sim_internal.h"
 
-/* Each seed has a node of the release before, and up to two of this one.  The
- * others may change their release with each start. */
-static bool is_older(struct sim *sim, unsigned node)
+/* Each seed has a node whose links do not resume, and up to two whose links do.
+ * The others may change that with each start. */
+static bool never_resumes(struct sim *sim, unsigned node)
 {
     uint64_t place = (sim->options.seed + node) % sim->nodes_count;
 
@@ -18,7 +18,7 @@ static bool is_older(struct sim *sim, unsigned node)
 
 static ht_err configure(struct sim_node *n, ht_config *ret_config)
 {
-    n->is_older = is_older(n->sim, n->index);
+    n->never_resumes = never_resumes(n->sim, n->index);
     *ret_config =
         (ht_config){.redial_max_ms = n->sim->options.step_ms != 0 ? 0 : 5000};
     return HT_OK;
@@ -152,8 +152,8 @@ void sim_cut(struct sim *sim)
     struct sim_conn *conn = sim_net_random(sim);
 
     if (conn != NULL && (!sim->options.only_cuts ||
-                         (!sim->nodes[conn->end[0].node].is_older &&
-                          !sim->nodes[conn->end[1].node].is_older))) {
+                         (!sim->nodes[conn->end[0].node].never_resumes &&
+                          !sim->nodes[conn->end[1].node].never_resumes))) {
         sim_net_cut(sim, conn);
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim.h - simulated clusters (sim/sim.h) whose nodes are of mixed releases and
- * run a workload: actors that begin, end, call, cast and monitor. */
+/* sim.h - simulated clusters (sim/sim.h) whose nodes run a workload: actors
+ * that begin, end, call, cast and monitor. */
 #ifndef TESTS_SIM_SIM_H
 #define TESTS_SIM_SIM_H
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_flow.c - senders that wait when they are told to, and actors on other
  * nodes that take 50 ms a message: whatever was accepted is handled, in order,
- * and nobody waits for ever.  Only beside a node of 0.1.0 casts may be lost,
- * and then they are counted.  Some casts go to a group of the slow actor and a
+ * and nobody waits for ever.  Some casts go to a group of the slow actor and a
  * fast one.
  *
  *   test_flow               some seeds
@@ -212,8 +211,7 @@ static bool run_seed(uint64_t seed)
             if (flow.senders[i].sent[k] != MESSAGES) {
                 sim_violation(flow.sim, "%u waits for ever for %u", i, k);
             }
-            if (flow.senders[i].sent[k] != flow.handled[k][i] &&
-                !flow.sim->nodes[i].is_older && !flow.sim->nodes[k].is_older) {
+            if (flow.senders[i].sent[k] != flow.handled[k][i]) {
                 sim_violation(flow.sim, "casts of %u to %u are lost", i, k);
             }
             missing += flow.senders[i].sent[k] - flow.handled[k][i];
@@ -305,8 +303,8 @@ static bool run_streams(uint64_t seed)
                              sink = {.handle = take_slowly};
     struct sim *sim = sim_new(
         &(struct sim_options){.seed = seed, .nodes = NODES, .only_cuts = true});
-    struct sim_node *from = &sim->nodes[sim->nodes[0].is_older ? 1 : 0];
-    struct sim_node *to = &sim->nodes[sim->nodes[2].is_older ? 1 : 2];
+    struct sim_node *from = &sim->nodes[sim->nodes[0].never_resumes ? 1 : 0];
+    struct sim_node *to = &sim->nodes[sim->nodes[2].never_resumes ? 1 : 2];
     unsigned count = 2 + sim_below(sim, STREAMS_MAX - 1);
     struct stream streams[STREAMS_MAX];
     bool good;
@@ -387,8 +385,8 @@ static void run_race(uint64_t seed)
     static const uint8_t bytes[BULK_BYTES];
     struct sim *sim =
         sim_new(&(struct sim_options){.seed = seed, .nodes = NODES});
-    struct sim_node *from = &sim->nodes[sim->nodes[0].is_older ? 1 : 0];
-    struct sim_node *to = &sim->nodes[sim->nodes[2].is_older ? 1 : 2];
+    struct sim_node *from = &sim->nodes[sim->nodes[0].never_resumes ? 1 : 0];
+    struct sim_node *to = &sim->nodes[sim->nodes[2].never_resumes ? 1 : 2];
     struct race race = {.before_small = UINT64_MAX};
     ht_actor_spec spec = {.behavior = &counts, .arg = &race, .name = "bulk"};
     uint64_t limit;

@@ -21,9 +21,6 @@ static void run_sick(uint64_t seed, bool stands_still)
     struct sim_node *sick = &sim->nodes[0];
     uint64_t end_ms;
 
-    while (sick->is_older) {
-        sick++;
-    }
     sim_connect_all(sim);
     sim_run(sim, 10000);
     sim_work(sim)->sick = sick;

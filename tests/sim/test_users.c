@@ -74,23 +74,6 @@ static void send_near_and_far(ht_sim *sim, void *arg)
     }
 }
 
-static void send_to_older(ht_sim *sim, void *arg)
-{
-    (void)arg;
-    ht_sim_kill(sim, 0);
-    sim->sim.nodes[0].is_older = true;
-    CHECK_OK(ht_sim_start(sim, 0));
-    ht_sim_run(sim, 30000);
-    start_porter(sim);
-    send_from(sim, ht_sim_node(sim, 1),
-              "cast=- own=- group=- stream=- nobody=- ");
-}
-
-TEST(test_an_older_node_gets_no_metadata)
-{
-    ht_sim_test(&(ht_sim_config){.nodes = 2}, 3, send_to_older);
-}
-
 TEST(test_only_the_messages_for_a_user_have_it)
 {
     ht_sim_test(&(ht_sim_config){.nodes = 2}, 3, send_near_and_far);
