@@ -35,16 +35,6 @@ uint32_t hti_sender_of_process(unsigned process)
     return ht_sender_id((uint64_t)process << HTI_INDEX_BITS);
 }
 
-uint32_t hti_sender_of_actor(const ht_node *node, uint64_t pid)
-{
-    unsigned process = hti_pid_process(pid);
-
-    return atomic_load_explicit(&node->is_one_sender[process],
-                                memory_order_relaxed)
-               ? hti_sender_of_process(process)
-               : ht_sender_id(pid);
-}
-
 uint32_t hti_rt_sender(const ht_node *node, uint64_t from)
 {
     if (HTI_MOSTLY(hti_thread.actor != NULL)) {
@@ -54,7 +44,7 @@ uint32_t hti_rt_sender(const ht_node *node, uint64_t from)
         return hti_thread.sender | HTI_SENDER_BIT;
     }
     from = from != 0 ? from : hti_attached_ref(node).pid;
-    return from != 0 ? hti_sender_of_actor(node, from)
+    return from != 0 ? ht_sender_id(from)
                      : ht_sender_id((uintptr_t)&hti_thread);
 }
 

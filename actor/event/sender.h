@@ -8,10 +8,8 @@
 
 #include "actor/state/thread.h"
 
-/* hti_sender_of_actor() returns the sender id of a local actor.
- * hti_sender_of_process() returns the id that all actors of a subprocess share
- * if the records from that subprocess do not identify a sender. */
-uint32_t hti_sender_of_actor(const ht_node *node, uint64_t pid);
+/* Returns the sender id of those records of a subprocess that name no sender.
+ */
 uint32_t hti_sender_of_process(unsigned process);
 
 /* Returns the index of the scheduler that this thread is running for `node`, or

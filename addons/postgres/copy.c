@@ -73,7 +73,7 @@ void htp_copy_describe(ht_node *node,
         ht_node_log(node, HT_LOG_WARN, "HT-POSTGRES-NO-JSON", "type=%s text=%s",
                     type,
                     "the node has no description of the state, so its copies "
-                    "are NULL; a subprocess needs release 0.4.0 or later");
+                    "are NULL");
     }
     if (copier != NULL) {
         *copier = (struct copier){.base = {convert, copier_free},

@@ -5,10 +5,8 @@
  * An empty user name means that the sender vouches for the message (see
  * ht_send_vouched()).
  *
- * Programs never see this as metadata, and cannot set it.  It is not sent to
- * peers or subprocesses that do not support it, because a worker pool there
- * would mistake the mark for the message's key, and a handler would mistake
- * vouching for a user name. */
+ * Programs never see this as metadata, and cannot set it.  It is sent only to
+ * Hardtack nodes. */
 #ifndef HTI_BASE_TEXT_USER_MARK_H
 #define HTI_BASE_TEXT_USER_MARK_H
 
@@ -51,17 +49,6 @@ static inline bool hti_is_vouching(ht_bytes metadata)
 static inline ht_bytes hti_without_user(ht_bytes metadata)
 {
     return hti_user_of(metadata) == NULL ? metadata : (ht_bytes){0};
-}
-
-/* Returns the metadata to send to a receiver that may be running an older
- * version.  A user or vouching mark is removed if the receiver does not support
- * it. */
-static inline ht_bytes
-hti_metadata_for(ht_bytes metadata, bool knows_users, bool knows_vouching)
-{
-    return (hti_is_vouching(metadata) ? knows_vouching : knows_users)
-               ? metadata
-               : hti_without_user(metadata);
 }
 
 #endif /* HTI_BASE_TEXT_USER_MARK_H */

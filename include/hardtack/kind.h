@@ -59,8 +59,7 @@ typedef struct ht_kind_spec {
  * in access rules.
  *
  * Returns HT_EEXIST if the node already offers a kind with this name, or
- * HT_ECLOSED if the node is stopping.  Returns HT_EUNSUPPORTED in a subprocess
- * whose parent is older than release 0.4.0.
+ * HT_ECLOSED if the node is stopping.
  */
 HT_API HT_MUSTUSE ht_err ht_kind_add(ht_node *node, const ht_kind_spec *spec);
 

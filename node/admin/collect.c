@@ -264,9 +264,6 @@ ask_process(struct collection *c, unsigned process, const char *subprocess)
     ht_args args = HT_ARGS_INIT;
 
     request.top = (uint32_t)c->max;
-    /* A subprocess of release 0.4.0 ignores `top` and sends an ordinary page,
-     * so point the cursor at the start of its actors. */
-    request.after = (uint64_t)process << 32;
     request.also = pids;
     for (size_t i = 0; i < c->found.n_rows; i++) {
         if (hti_pid_process(c->found.rows[i]->pid) == process &&

@@ -488,7 +488,7 @@ static void tap_answered(struct asked *asked, void *reply)
 
 /* Authorizes an End request.  If the target is in a subprocess and is
  * represented here by a proxy, we stop or kill the proxy, which passes the
- * request on.  That works even if the subprocess runs an older release. */
+ * request on. */
 static bool end_prepare(struct asked *asked)
 {
     const Hardtack__Inspect__EndRequest *in = asked->in.end;
@@ -541,8 +541,6 @@ static void on_process(ht_actor *self, const ht_reply *reply, void *arg)
     (void)self;
     if (out != NULL) {
         method->answered(asked, out);
-    } else if (reply->err == HT_ENOPROC && reply->reason[0] == '\0') {
-        method->unanswered(asked, "its subprocess runs a release before 0.4.0");
     } else if (reply->err == HT_ETIMEDOUT && asked->pid != 0 &&
                hti_actor_find(asked->rows.node, asked->pid) == NULL) {
         /* There is no local proxy to fall back on, but the actor may still be

@@ -77,7 +77,6 @@ static void on_message(struct hti_uplink *uplink, const struct hti_record *r)
 
     view.node = r->from.node != 0 ? hti_handle_down(uplink, r->from.node)
                                   : HTI_COPROCESS_HANDLE;
-    view.metadata = hti_uplink_metadata(uplink, view.metadata);
     view.to = r->to.pid;
     view.above = &uplink->above;
     view.via = hti_via_of(view.to);

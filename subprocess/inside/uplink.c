@@ -53,7 +53,8 @@ bool hti_greeting_read(const struct hti_record *record,
                        struct hti_greeting *ret_hello)
 {
     if (record->kind != HTI_RECORD_HELLO ||
-        record->code != HTI_RECORDS_VERSION || record->text.data == NULL ||
+        record->code != HTI_RECORDS_VERSION ||
+        record->number < HTI_RECORDS_LEVEL_MIN || record->text.data == NULL ||
         record->name.data == NULL ||
         record->metadata.len < sizeof(*ret_hello)) {
         return false;
@@ -124,7 +125,6 @@ ht_err hti_uplink_new(ht_node *node,
     hti_carriage_init(&uplink->carriage);
     hti_wire_init(&uplink->wire, &records, uplink);
     hti_wire_init(&uplink->questions, &hti_uplink_question_ops, uplink);
-    node->parent_level = greeting->number;
     take_identity(uplink, &hello);
     *ret_uplink = uplink;
     return HT_OK;
@@ -167,7 +167,7 @@ void hti_uplink_ready(ht_node *node)
     if (ht_is_subprocess(node) && !atomic_exchange(&uplink->said_ready, true)) {
         (void)hti_wire_send(&uplink->wire,
                             &(struct hti_record){.kind = HTI_RECORD_READY,
-                                                 .number = HTI_RECORDS_LEVEL});
+                                                 .number = HT_RELEASE});
     }
 }
 

@@ -3,8 +3,7 @@
  *
  * Such a call is addressed to pid 0.  It bypasses the process proxies, so a
  * full mailbox cannot delay it.  The subprocess handles it by spawning an actor
- * with the behavior ht_node.inspector.  A process of release 0.3.0 replies
- * HT_ENOPROC, with no reason text.
+ * with the behavior ht_node.inspector.
  *
  * A process is identified by the process number in its pids
  * (hti_pid_process()). */

@@ -8,8 +8,7 @@
  * order.  Refs use the parent's node handles.
  *
  * When a subprocess sends a message, a reply, a signal or HTI_RECORD_EXPOSE, it
- * puts the sender id (hti_rt_sender()) in `tag`.  Programs older than 0.4.0
- * leave it 0, and older parents ignore it.
+ * puts the sender id (hti_rt_sender()) in `tag`.
  *
  * These functions may be called from any thread. */
 #ifndef HTI_SUBPROCESS_WIRE_RECORD_H
@@ -24,18 +23,9 @@
  * than its parent, so this changes whenever two releases could misunderstand
  * each other. */
 #define HTI_RECORDS_VERSION 1
-/* The feature level, which increases whenever a release extends the protocol.
- * Release 0.3.0 sends 0, 0.4.0 sends 1, 0.5.0 sends 2, 0.6.0 sends 3, and 0.7.0
- * and 0.8.0 send 4. */
-#define HTI_RECORDS_LEVEL 5
-/* The first level at which a process supports ht_send_vouched(). */
-#define HTI_LEVEL_OF_VOUCHING 2
-/* The first level at which a parent understands HTI_RECORD_WANT_LINKS. */
-#define HTI_LEVEL_OF_WANT_LINKS 3
-/* The first level at which a parent understands HTI_AS_PAUSED. */
-#define HTI_LEVEL_OF_FANOUT 4
-/* The first level at which a subprocess understands HTI_PEER_DOWN. */
-#define HTI_LEVEL_OF_PEER_DOWN 5
+/* Each side tells the other its *level*, which is HT_RELEASE, and refuses a
+ * level below this one.  Releases 0.9.0 to 0.12.0 all send 5. */
+#define HTI_RECORDS_LEVEL_MIN 5
 
 /* The maximum size of one part of a record, and therefore of a message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)
@@ -44,13 +34,12 @@
 enum hti_record_kind {
     /* The parent's first record.  `text` is the node's name, `name` the
      * subprocess's name, `data` its settings, and `metadata` a struct
-     * hti_greeting.  `code` is HTI_RECORDS_VERSION, and `number` is
-     * HTI_RECORDS_LEVEL. */
+     * hti_greeting.  `code` is HTI_RECORDS_VERSION, and `number` is the level.
+     */
     HTI_RECORD_HELLO = 1,
     /* From the parent: the initial copy of all names and groups is complete. */
     HTI_RECORD_SYNCED,
-    /* To the parent: the program has started.  `number` is its
-     * HTI_RECORDS_LEVEL. */
+    /* To the parent: the program has started.  `number` is its level. */
     HTI_RECORD_READY,
     /* From the parent: `data` passed to hti_child_process_send() by the
      * supervising code.  `code` is its kind. */
@@ -133,9 +122,9 @@ enum hti_record_kind {
      * `code` is the result of hti_remote_ops.node_state(). */
     HTI_ASK_NODE,
     /* Lists the nodes.  The answer's `data` holds the names from
-     * hti_remote_ops.each_node().  If the question has a `name`, a parent of
-     * release 0.5.0 or later tests it with hti_names_a_node() instead, and
-     * answers HT_EEXIST if that is true. */
+     * hti_remote_ops.each_node().  If the question has a `name`, the parent
+     * tests it with hti_names_a_node() instead, and answers HT_EEXIST if that
+     * is true. */
     HTI_ASK_NODES,
     /* Lists the peers.  For each one, the answer's `data` holds an ht_peer_info
      * followed by its strings. */
@@ -155,8 +144,7 @@ enum hti_record_kind {
      * a question. */
     HTI_RECORD_CARRY,
     /* From the parent: stop actor `pid` if it is idle.  This is sent only for
-     * actors exposed with HTI_IS_FAR_CHILD, so older programs never receive
-     * it. */
+     * actors exposed with HTI_IS_FAR_CHILD. */
     HTI_RECORD_RETIRE,
     /* To the parent: invokes hti_remote_ops.want_links(). */
     HTI_RECORD_WANT_LINKS,
@@ -176,9 +164,6 @@ enum hti_record_kind {
 #define HTI_AS_ENDLESS 8u
 #define HTI_TO_MANY    16u
 #define HTI_AS_WAITING 32u /* to the parent: the sender is prepared to wait */
-/* From the parent: HT_RESTRICT_TARGETS, in the encoding that releases up to
- * 0.6.0 understand. */
-#define HTI_AS_RESTRICTED 64u
 /* The flags that carry the HT_RESTRICT_* bits of a message. */
 #define HTI_AS_RESTRICTION(bits) ((uint16_t)((bits) << 8))
 /* To the parent: after sending this broadcast, the subprocess paused further
@@ -225,7 +210,7 @@ struct hti_greeting {
     uint32_t mailbox_messages_max, mailbox_bytes_max;
     uint32_t trace_one_in, slow_call_ms;
     uint32_t has_erlang;
-    uint32_t trace_thinned; /* 0 if the parent is release 0.3.0 */
+    uint32_t trace_thinned;
 };
 
 /* Returns a part of a received record as a string, or "" if it is absent. */

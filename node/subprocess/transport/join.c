@@ -15,9 +15,9 @@
  * hti_parent. */
 struct parent_connection {
     struct hti_parent parent;
-    int fd, questions_fd;       /* -1 if absent, or if owned by `pipe` */
-    struct hti_courier courier; /* unset if the parent is release 0.3.0 */
-    uint8_t *bytes;             /* the encoded greeting */
+    int fd, questions_fd; /* -1 if absent, or if owned by `pipe` */
+    struct hti_courier courier;
+    uint8_t *bytes; /* the encoded greeting */
     struct hti_record greeting;
     struct hti_greeting hello;
     struct hti_uplink *uplink;
