@@ -482,19 +482,6 @@ static double rate_of(const struct ranked *ranked)
     return 0;
 }
 
-/* Returns whether an actor is a system actor.  Nodes older than 0.3 do not flag
- * these, but most can be recognised by name.  For example, a web client's actor
- * is named "client-" followed by 16 hexadecimal digits. */
-static bool is_system(const Hardtack__Admin__Actor *actor)
-{
-    static const char client[] = "client-";
-    const char *name = actor->name;
-
-    return actor->system || hti_begins(name, HTI_SYSTEM_PREFIX) ||
-           (hti_begins(name, client) &&
-            strspn(name + strlen(client), "0123456789abcdef") == 16);
-}
-
 /* Merges all nodes' lists of actors for the given order, and adds the top
  * entries to `actors`.  System actors are included only if `system` is true. */
 static void top_actors(struct view_builder *m,
@@ -514,7 +501,7 @@ static void top_actors(struct view_builder *m,
             seen->state == HTI_SEEN_UP ? seen->now.look : NULL, order, &n);
 
         for (size_t i = 0; all != NULL && i < n; i++) {
-            if (system || !is_system(list[i])) {
+            if (system || !list[i]->system) {
                 all[count++] =
                     (struct ranked){seen, list[i], amount_of(list[i], order)};
             }

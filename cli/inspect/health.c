@@ -89,8 +89,7 @@ static int check_store(struct client *client, const char *labels)
 
 /* Returns whether `metric` identifies a store that the node actually uses.
  * Every node reports hardtack_store_requests_waiting for each of its stores,
- * even if the cluster runs no store, so we also check hardtack_store_in_use.
- * Older releases lack that metric and are assumed to use their stores. */
+ * even if the cluster runs no store, so we also check hardtack_store_in_use. */
 static bool is_store_in_use(const Status *status,
                             const Hardtack__Admin__Metric *metric)
 {

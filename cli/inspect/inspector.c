@@ -13,36 +13,13 @@
 static const struct client_method list = {
     HTI_ADMIN_NAME, &hardtack__inspect__inspector__descriptor, "List"};
 
-/* Returns whether the node that we are directly connected to is too old to have
- * the inspection service. */
-static bool is_peer_older(struct client *client)
-{
-    Hardtack__Inspect__ListRequest request =
-        HARDTACK__INSPECT__LIST_REQUEST__INIT;
-    ProtobufCMessage *reply = NULL;
-    char reason[CLIENT_REASON_MAX];
-    ht_err err;
-
-    request.after = UINT64_MAX; /* ask for an empty page */
-    err = client_call(client, &list, &request.base, client->timeout_ms, &reply,
-                      reason);
-    protobuf_c_message_free_unpacked(reply, NULL);
-    return err == HT_ENOVARIANT;
-}
-
 /* Rewrites `reason` so that it makes sense to the user, and returns `err`
  * unchanged.  The error may have come either from the node that we are
  * connected to or from `node`. */
-static ht_err clarify_error(struct client *client,
-                            const char *node,
-                            ht_err err,
-                            char reason[CLIENT_REASON_MAX])
+static ht_err
+clarify_error(const char *node, ht_err err, char reason[CLIENT_REASON_MAX])
 {
-    if (err == HT_ENOVARIANT) {
-        (void)hti_utf8_format(reason, CLIENT_REASON_MAX,
-                              "%s runs a release before 0.4.0",
-                              is_peer_older(client) ? client->peer : node);
-    } else if (err == HT_ENOPROC && strcmp(reason, HTI_NO_SUCH_ACTOR) != 0) {
+    if (err == HT_ENOPROC && strcmp(reason, HTI_NO_SUCH_ACTOR) != 0) {
         (void)hti_utf8_format(reason, CLIENT_REASON_MAX,
                               "%s is hidden, or is no Hardtack node", node);
     } else if (err != HT_OK && reason[0] == '\0') {
@@ -67,7 +44,7 @@ static ht_err call(struct client *client,
                      : client_relay_call(client, node, to, request, ms,
                                          ret_reply, reason);
 
-    return clarify_error(client, node, err, reason);
+    return clarify_error(node, err, reason);
 }
 
 /* Calls a method of the inspection service.  The request goes to the node that
@@ -87,7 +64,7 @@ ht_err subject_call(struct subject *subject,
         client_call(client, &to, request, client->timeout_ms + extra_ms,
                     ret_reply, subject->reason);
 
-    return clarify_error(client, subject->node, err, subject->reason);
+    return clarify_error(subject->node, err, subject->reason);
 }
 
 int subject_fail(const struct subject *subject, const char *verb)

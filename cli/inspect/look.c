@@ -239,9 +239,6 @@ static void set_page_cursor(struct groups_request *next,
     next->last.scope = next->scope;
     next->last.group = next->group;
     next->request.last = &next->last;
-    /* Older nodes ignore `last`, and would keep returning the same page unless
-     * we also advanced `after`. */
-    next->request.after++;
 }
 
 static size_t groups_page(const ProtobufCMessage *message,

@@ -95,7 +95,7 @@ static void add_node(const char *name, void *arg)
 
 /* Fetches a node's subprocesses into node->list, and returns an exit code.
  * HT_ENOPROC is not an error: the manager actor does not exist on a node that
- * has never had a subprocess, or that runs an older release. */
+ * has never had a subprocess. */
 static int list_node(struct subprocesses *in, struct node *node)
 {
     char reason[CLIENT_REASON_MAX];
@@ -434,13 +434,6 @@ static int change(struct subprocesses *in,
 
     if (err == HT_OK) {
         reply = (const void *)out;
-    } else if (err == HT_ENOVARIANT && (in->strict || in->check)) {
-        snprintf(
-            text, sizeof(text),
-            "--%s needs a node of release 0.5.0 or later; nothing was changed",
-            in->check ? "check" : "strict");
-        failure.error = (char *)ht_errname(err);
-        failure.reason = text;
     } else {
         snprintf(text, sizeof(text), "%s%s", reason,
                  err == HT_EDENIED || result == NULL

@@ -164,11 +164,9 @@ static void fail_inspection(struct top *top, ht_err err, const char *reason)
 {
     char text[CLIENT_REASON_MAX];
 
-    (void)hti_utf8_format(
-        text, sizeof(text), "cannot inspect %s: %s\n", top->screen.cursor.ref,
-        err == HT_ENOVARIANT ? "a node runs a release before 0.4.0"
-        : reason[0] != '\0'  ? reason
-                             : ht_strerror(err));
+    (void)hti_utf8_format(text, sizeof(text), "cannot inspect %s: %s\n",
+                          top->screen.cursor.ref,
+                          reason[0] != '\0' ? reason : ht_strerror(err));
     set_inspection(top, text);
 }
 

@@ -73,7 +73,7 @@ static void ask_other(const char *node, void *arg)
 
     if (reply != NULL) {
         add_spans(tree, node, reply);
-    } else { /* for example, the node runs an older release */
+    } else {
         cli_error("the spans of %s are missing: %s", node, reason);
     }
 }

@@ -22,8 +22,6 @@
  * member to catch up.  After that, every other attempt goes to a different
  * member. */
 #define OWN_ATTEMPTS 20u
-#define INSTEAD                                                                \
-    "; use `hardtack raft snapshot` and `hardtack raft backup` on a member"
 
 static struct backup {
     struct kv kv;
@@ -65,24 +63,16 @@ static ht_err request_piece(struct kv *kv,
     return err;
 }
 
-/* Prints the error from a failed backup request, and returns an exit code.
- * HT_EFAILED is what the connected node returns if the store member runs too
- * old a release, so in that case we suggest another way to make a backup. */
+/* Prints the error from a failed backup request, and returns an exit code. */
 static int fail(const struct kv *kv, ht_err err, const char *reason)
 {
-    if (err == HT_ENOVARIANT) {
-        return cli_fail("backup: %s runs a release before 0.4.0" INSTEAD,
-                        kv->cli.client.peer);
-    }
-    return cli_fail("backup through %s: %s%s", kv->cli.client.peer,
-                    reason[0] != '\0' ? reason : ht_strerror(err),
-                    err == HT_EFAILED ? INSTEAD : "");
+    return cli_fail("backup through %s: %s", kv->cli.client.peer,
+                    reason[0] != '\0' ? reason : ht_strerror(err));
 }
 
 /* Starts a backup on a member that is up to date, and returns the first piece
  * in *ret_first.  The connected node passes our requests to the store's members
- * round-robin, so we keep trying if one of them runs too old a release or
- * denies permission. */
+ * round-robin, so we keep trying if one of them denies permission. */
 static int start_backup(struct kv *kv, BackupPiece **ret_first)
 {
     const struct timespec again = {0, RETRY_MS * 1000000L};

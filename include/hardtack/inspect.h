@@ -65,8 +65,8 @@ HT_API ht_err ht_set_label(ht_actor *self, const char *label);
  *   HT_ENOPROC       There is no such actor.
  *   HT_EDENIED       It is a system actor, or this node is not allowed to
  *                    administer the actor's node.
- *   HT_EUNSUPPORTED  The actor's node is hidden (ht_config.hidden), is not a
- *                    Hardtack node, or runs a release older than 0.4.0.
+ *   HT_EUNSUPPORTED  The actor's node is hidden (ht_config.hidden), or is not a
+ *                    Hardtack node.
  */
 HT_API HT_MUSTUSE ht_err ht_inspect_async(ht_actor *self,
                                           const ht_dest *actor,

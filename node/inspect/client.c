@@ -72,10 +72,6 @@ static ht_reply translate(const ht_reply *reply, ProtobufCMessage **ret_message)
     const Hardtack__Inspect__Inspection *in;
 
     *ret_message = NULL;
-    if (reply->err == HT_ENOVARIANT) {
-        return (ht_reply){.err = HT_EUNSUPPORTED,
-                          .reason = "its node runs a release before 0.4.0"};
-    }
     if (reply->err == HT_ENOPROC &&
         strcmp(reply->reason, HTI_NO_SUCH_ACTOR) != 0) {
         return (ht_reply){.err = HT_EUNSUPPORTED,

@@ -178,8 +178,8 @@ export default {
     cable.cut();
     assert.deepEqual([(await asked).value, answers.length], ["yes", 1]);
 
-    // Without a rate in the welcome, each cut ends the session.
-    const forgetful = bench.client(cable, { rewrite: (message) => ({ ...message, rate: undefined }) });
+    // Without a secret in the welcome, each cut ends the session.
+    const forgetful = bench.client(cable, { rewrite: (message) => ({ ...message, resume: undefined }) });
     forgetful.handle("Confirm", () => new Promise((resolve) => answers.push(resolve)));
     await online(forgetful);
     ask(caller, forgetful, "Confirm").catch(() => {});

@@ -121,17 +121,6 @@ export default {
     assert.equal(sessions(ht), 1);
   },
 
-  async "resume: a gateway that does not say what it has read is not asked to resume"(bench) {
-    const cable = await bench.cable(await bench.gateway());
-    const ht = bench.client(cable, { rewrite: (message) => ({ ...message, taken: undefined, rate: undefined }) });
-    const call = failure(ht.call("lab", "Hang"));
-    await hanging(ht, 1);
-    cable.cut();
-    assert.equal((await call).code, "HT_EUNKNOWN");
-    await ht.call("lab", "Look");
-    assert.equal(sessions(ht), 2);
-  },
-
   async "resume: a stream fails when the grace has passed without any gateway"(bench) {
     const cable = await bench.cable(await bench.gateway("a", { settings: "grace = 100ms" }));
     const ht = bench.client(cable);

@@ -298,13 +298,6 @@ TEST(test_bad_requests_get_clear_errors)
     CHECK_OK(ht_stop_wait(node, ht_whereis(node, "hardtack.admin"), NULL, 0));
     CHECK_ERR(inspect_from(other, (ht_dest){.name = "x", .node = "n0@sim"}),
               HT_EUNSUPPORTED);
-    (void)spawn((ht_actor_spec){.name = "hardtack.admin",
-                                .behavior = &(const ht_behavior){0}},
-                NULL);
-    CHECK_ERR(inspect_from(other, (ht_dest){.name = "x", .node = "n0@sim"}),
-              HT_EUNSUPPORTED);
-    SHOWS("a release before 0.4.0");
-    CHECK_OK(ht_stop_wait(node, ht_whereis(node, "hardtack.admin"), NULL, 0));
 }
 
 /* ---- labels and refusals ------------------------------------------------ */

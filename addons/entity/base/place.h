@@ -23,8 +23,7 @@ struct hte_member {
     TAILQ_ENTRY(hte_member) link;
     uint64_t lease, revision; /* the key's lease and revision */
     uint32_t version, weight;
-    bool leaving, takes_detours, no_failover, inspects, serves_data, keeps_json,
-        keeps_rows;
+    bool leaving, no_failover, keeps_json;
     uint32_t quota; /* shards left in its share; see hte_place_next() */
     char name[];
 };

@@ -207,11 +207,7 @@ static void check_migration(struct hte_compat_check *review,
                        review->type->name, now->version);
         hte_compat_check_refuse(review, NULL, why);
     }
-    /* Try out a new migration only if the schema has notes (form/form.h).  A
-     * schema without them comes from an older library, which does not support
-     * trial migrations. */
-    review->search.needs_migration =
-        next->migrates_to > now->version && next->notes != NULL;
+    review->search.needs_migration = next->migrates_to > now->version;
     /* Look for states that need a dropped migration even if a rewrite has
      * finished, since a raw import may have brought old states back. */
     if (now->migrates_to != next->migrates_to) {

@@ -85,14 +85,13 @@ static bool is_this_node(const struct hte_type *type,
 }
 
 /* Returns whether m is a better host for a request than `best`.  We prefer the
- * newest code, because it can read what any host has written, then support for
- * rows, and then this node. */
+ * newest code, because it can read what any host has written, and then this
+ * node. */
 static bool is_better(const struct hte_type *type,
                       const struct hte_member *m,
                       const struct hte_member *best)
 {
-    int order = hti_then(hti_then(0, m->version, best->version), m->keeps_rows,
-                         best->keeps_rows);
+    int order = hti_then(0, m->version, best->version);
 
     return order > 0 || (order == 0 && is_this_node(type, m));
 }
@@ -102,8 +101,7 @@ static const struct hte_member *find_host(const struct hte_type *type)
     const struct hte_member *m, *best = NULL;
 
     TAILQ_FOREACH (m, &type->members, link) {
-        if (m->serves_data && !m->leaving &&
-            (best == NULL || is_better(type, m, best))) {
+        if (!m->leaving && (best == NULL || is_better(type, m, best))) {
             best = m;
         }
     }
@@ -111,15 +109,14 @@ static const struct hte_member *find_host(const struct hte_type *type)
 }
 
 /* Passes the host's reply on to the client.  HT_EEXPIRED tells the client that
- * it may retry, and HT_ENOVARIANT that the host runs an earlier release. */
+ * it may retry. */
 static void on_relayed(ht_actor *self, const ht_reply *reply, void *arg)
 {
     ht_call call = {(uintptr_t)arg};
 
     if (reply->err == HT_OK) {
         (void)ht_reply_ok(self, call, reply->data, reply->len);
-    } else if (reply->err == HT_ENOVARIANT ||
-               (reply->reason[0] != '\0' && reply->err != HT_ENODEDOWN)) {
+    } else if (reply->reason[0] != '\0' && reply->err != HT_ENODEDOWN) {
         (void)ht_reply_error(self, call, reply->err, reply->reason);
     } else {
         hte_data_refuse(ht_state(self), call, HT_EEXPIRED,
@@ -134,7 +131,6 @@ bool hte_data_is_here(const struct hte_type *type,
                       ht_call call)
 {
     const struct hte_member *host = find_host(type);
-    char why[HTE_KEY_MAX];
     ht_err err;
 
     /* A standalone node does not need to wait until it has registered as a
@@ -143,9 +139,7 @@ bool hte_data_is_here(const struct hte_type *type,
         (type->hosted && type->manager->config.alone)) {
         return true;
     }
-    if (host == NULL && !hte_data_is_served(type, why)) {
-        hte_data_refuse(type->manager, call, HT_EFAILED, "%s", why);
-    } else if (host == NULL || relay == NULL) {
+    if (host == NULL || relay == NULL) {
         hte_data_refuse(type->manager, call, HT_EEXPIRED,
                         "no host of %s is ready", type->name);
     } else if ((err = hte_data_call(type->manager, host->name, relay, request,

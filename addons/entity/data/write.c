@@ -117,13 +117,8 @@ static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
         &reader, &hardtack__entity__write_reply__descriptor);
     bool is_final = answer->err == HT_EDENIED || answer->err == HT_ETOOBIG ||
                     answer->err == HT_EARGS;
-    /* This node has already validated the request, so HT_EARGS means that the
-     * owner does not know this kind of write. */
     const char *why =
-        answer->err == HT_EARGS
-            ? "its host runs an older release, which cannot do that"
-        : answer->reason[0] != '\0' ? answer->reason
-                                    : ht_strerror(answer->err);
+        answer->reason[0] != '\0' ? answer->reason : ht_strerror(answer->err);
 
     (void)self;
     for (size_t i = 0; i < part->count; i++) {
@@ -276,7 +271,6 @@ void hte_data_write(struct hte_manager *manager,
 {
     struct hte_type *type = hte_data_type(manager, request->type, call);
     struct hte_batch *batch;
-    char why[HTE_KEY_MAX];
 
     if (type == NULL) {
         return;
@@ -286,8 +280,6 @@ void hte_data_write(struct hte_manager *manager,
         hte_data_refuse(manager, call, HT_EARGS,
                         "a write has at most %d entries, and a known `what`",
                         HTE_PAGE_MAX);
-    } else if (!hte_data_is_served(type, why)) {
-        hte_data_refuse(manager, call, HT_EFAILED, "%s", why);
     } else if (request->what >= WRITING(PURGE) && request->pause != 0) {
         hte_data_refuse(manager, call, HT_EFAILED,
                         "%s is paused, so its records must not change",
@@ -306,18 +298,6 @@ void hte_data_write(struct hte_manager *manager,
     }
 }
 
-static const struct hte_member *find_older_host(const struct hte_type *type)
-{
-    const struct hte_member *m;
-
-    TAILQ_FOREACH (m, &type->members, link) {
-        if (!m->keeps_rows) {
-            return m;
-        }
-    }
-    return NULL;
-}
-
 void hte_data_write_rows(struct hte_manager *manager,
                          const Hardtack__Entity__WriteRowsRequest *request,
                          ht_call call,
@@ -326,7 +306,6 @@ void hte_data_write_rows(struct hte_manager *manager,
     const WriteRequest *write = request->write;
     struct hte_type *type =
         hte_data_type(manager, write != NULL ? write->type : "", call);
-    const struct hte_member *older;
     struct hte_batch *batch;
 
     if (type == NULL) {
@@ -339,11 +318,6 @@ void hte_data_write_rows(struct hte_manager *manager,
                         "a write of rows has at most %d states or records, and "
                         "a step for each",
                         HTE_PAGE_MAX);
-    } else if ((older = find_older_host(type)) != NULL) {
-        hte_data_refuse(manager, call, HT_EFAILED,
-                        "all hosts of %s need release 0.11.0 or later for an "
-                        "import of rows, and %s is older",
-                        type->name, older->name);
     } else if ((batch = batch_new(type, write, call)) != NULL) {
         start_batch(batch, write, request->steps, may_forward);
     }

@@ -5,22 +5,6 @@
 
 #include "base/text/utf8.h"
 
-bool hte_data_is_served(const struct hte_type *type, char why[HTE_KEY_MAX])
-{
-    const struct hte_member *m;
-
-    TAILQ_FOREACH (m, &type->members, link) {
-        if (!m->serves_data) {
-            (void)hti_utf8_format(why, HTE_KEY_MAX,
-                                  "all hosts of %s need release 0.4.0 or later "
-                                  "for this, and %s is older",
-                                  type->name, m->name);
-            return false;
-        }
-    }
-    return true;
-}
-
 bool hte_state_is_unusable(const struct hte_type *type,
                            ht_bytes state,
                            char why[HTE_KEY_MAX])

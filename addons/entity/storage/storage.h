@@ -75,9 +75,7 @@ enum hte_storage_op {
      * `data`.  On success, the result has no records.  Otherwise it has one,
      * whose `data` says why the migration failed.
      *
-     * Only a subprocess implements this operation, and not if it uses release
-     * 0.4.0.  We recognize that release by the missing `notes` field in the
-     * schemas that it sends (form.proto). */
+     * Only a subprocess implements this operation. */
     HTE_DO_MIGRATE,
     /* See removal.h for these two. */
     HTE_DO_REMOVE,

@@ -538,16 +538,10 @@ bool hte_post_exhausts_tries(const struct hte_post *post, uint32_t more)
 {
     const struct hte_entity *e = post->entity;
     const Post *is = post->is;
-    const struct hte_type *target;
-    char why[HTE_KEY_MAX];
 
-    if (is->tries == 0 || (uint64_t)is->tried + more < is->tries) {
-        return false;
-    }
-    target =
-        hte_post_is_to_self(post) ? e->type : hte_type_find(e->manager, is->to);
-    return target != NULL && hte_data_is_served(target, why) &&
-           hte_data_is_served(e->type, why);
+    return is->tries != 0 && (uint64_t)is->tried + more >= is->tries &&
+           (hte_post_is_to_self(post) ||
+            hte_type_find(e->manager, is->to) != NULL);
 }
 
 /* Returns whether a post should give up after this failure.  If it is addressed

@@ -77,9 +77,7 @@ void hte_posts_replan(struct hte_entity *e, uint64_t wall_ms);
  * attempted again until hte_posts_revive() is called. */
 void hte_post_set_aside(struct hte_post *post);
 /* Returns whether `more` additional failures would exhaust the post's attempts.
- * Always returns false while the sender's or the receiver's type has a host
- * running an older release, because that host might lose the limits or let a
- * delayed copy of the post succeed. */
+ * Returns false while the receiver's type is unknown. */
 bool hte_post_exhausts_tries(const struct hte_post *post, uint32_t more);
 /* Returns the first post that is ready to be sent once its due time arrives, or
  * NULL if there is none. */

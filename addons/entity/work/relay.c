@@ -18,10 +18,6 @@
 #include "addons/entity/state/find.h"
 #include "addons/entity/work/parcel.h"
 
-#define OLD_DETOUR_TEXT                                                        \
-    "the entity's node is reached through a node that is older than 0.10.0, "  \
-    "which cannot pass a stream on"
-
 struct hte_relay {
     UT_hash_handle hh;
     ht_ref actor;
@@ -69,9 +65,7 @@ static void forward_to_writer(const struct hte_manager *manager,
     }
 }
 
-/* Handles a reader's request to claim a stream.  If the request was routed
- * through a node running an older release, it arrives as a plain call rather
- * than as a stream, and is refused. */
+/* Handles a reader's request to claim a stream. */
 void hte_handle_claim(struct hte_manager *manager,
                       const Request *claim,
                       const struct hte_caller *caller)
@@ -81,7 +75,7 @@ void hte_handle_claim(struct hte_manager *manager,
                           hte_bytes(claim->args), false, NULL);
     } else {
         (void)ht_reply_error(manager->self, caller->call, HT_EDENIED,
-                             OLD_DETOUR_TEXT);
+                             "a claim must ask for a stream");
     }
 }
 

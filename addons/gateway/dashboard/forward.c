@@ -20,8 +20,6 @@ static void fail(const struct forward *forward, ht_err err, const char *reason)
 {
     if (err == HT_ENOPROC) {
         reason = forward->what->missing;
-    } else if (err == HT_ENOVARIANT) {
-        reason = "the node that was asked runs a release without this function";
     } else if (reason[0] == '\0') {
         reason = ht_strerror(err);
     }

@@ -66,8 +66,6 @@ async def _ask(node: "Node", name: str, timeout: Seconds | None, **request: Any)
         data = node.actor("hardtack.entities", Data, timeout=max(end - time.monotonic(), PAUSE), tries=INFINITE - 1)
         try:
             page: Page = await data.scan(name, **request)
-        except errors.NoMethod:
-            raise errors.Unsupported("reading states needs a node of release 0.4.0 or later") from None
         except errors.Expired:
             if time.monotonic() + PAUSE >= end:
                 raise

@@ -105,18 +105,14 @@ static bool certainly_not_done(ht_err err)
 }
 
 /* Handles an attempt whose outcome is unknown: the request may have been
- * executed, or may yet be.  We retry only if that is safe.  It is not safe if
- * we added a request id to a write, but then sent the write through another
- * node's front (store proxy).  Our id is not passed on that way, so the store
- * would not recognise the retry as a duplicate. */
+ * executed, or may yet be.  We retry only if that is safe. */
 static void on_unknown_outcome(struct hts_kv_pending_call *pending)
 {
     pending->maybe_done |= pending->writes;
     if (pending->way != HTI_KV_DIRECT) {
         pending->front->leader[0] = '\0';
     }
-    if (pending->again &&
-        (pending->way != HTI_KV_BY_FRONT || pending->slot == NULL)) {
+    if (pending->again) {
         retry_after_backoff(pending);
     } else {
         hts_kv_front_fail(pending, HTI_KV_UNKNOWN,
@@ -140,17 +136,6 @@ static void on_failure(struct hts_kv_pending_call *pending, ht_err err)
 
 /* ---- replies ------------------------------------------------------------- */
 
-/* Handles a member whose release is too old to relay requests.  We send the
- * request to the front on that node instead, unless an earlier attempt may have
- * been executed under our own request id, which that front cannot reuse. */
-static void on_older_member(struct hts_kv_pending_call *pending)
-{
-    pending->front->leader[0] = '\0';
-    pending->way = HTI_KV_BY_FRONT;
-    again(pending, pending->method != NULL &&
-                       (pending->slot == NULL || !pending->maybe_done));
-}
-
 /* Returns whether the request may continue with the store `met`, which a member
  * has just reported as its own.  If so, later attempts are addressed to that
  * store. */
@@ -169,18 +154,14 @@ static bool accept_store(struct hts_kv_pending_call *pending,
 }
 
 /* Handles the reply HTI_KV_OTHER_STORE, in which a member tells us which store
- * it belongs to.  If that is the very store we asked for in a relayed request,
- * the member is too old to relay (ask.proto). */
+ * it belongs to. */
 static void on_other_store(struct hts_kv_pending_call *pending, ht_bytes answer)
 {
     const ht_bytes packed = {(const uint8_t *)answer.data + 1, answer.len - 1};
     StoreId met = HARDTACK__KVLOG__STORE__INIT;
     bool known = hts_kv_store_read(packed, &met);
 
-    if (known && pending->way == HTI_KV_RELAYED &&
-        met.id == pending->store.id && met.since == pending->store.since) {
-        on_older_member(pending);
-    } else if (pending->source == HTI_KV_FOR_FRONT) {
+    if (pending->source == HTI_KV_FOR_FRONT) {
         pending->front->leader[0] = '\0';
         hts_kv_front_finish(pending, answer);
     } else if (known && accept_store(pending, &met)) {
@@ -236,28 +217,6 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     }
 }
 
-/* Handles a reply from another node's front.  Unlike a member's reply, it is
- * already in the form that our caller expects. */
-static void on_front_reply(ht_actor *self, const ht_reply *reply, void *arg)
-{
-    struct hts_kv_pending_call *pending = arg;
-    enum hts_kv_error error = hts_kv_error_of(reply->reason);
-    char answer[HTI_KV_REFUSAL_MAX];
-
-    if (reply->err == HT_OK) {
-        /* Pass the reply on to our caller.  This closes the call, so the dummy
-         * reply that hts_kv_front_finish() sends next is discarded. */
-        (void)ht_reply_ok(self, pending->call, reply->data, reply->len);
-        hts_kv_front_finish(pending, (ht_bytes){"", 1});
-    } else if (error == HTI_KV_DONE) { /* not a store error */
-        on_failure(pending, reply->err);
-    } else {
-        (void)snprintf(answer, sizeof(answer), "%c%s", (char)error,
-                       reply->reason);
-        on_refusal(pending, (ht_bytes){answer, strlen(answer)});
-    }
-}
-
 /* ---- sending ------------------------------------------------------------- */
 
 ht_bytes hts_kv_front_address(const StoreId *store, uint8_t *bytes, size_t len)
@@ -290,47 +249,16 @@ static ht_err call_member(struct hts_kv_pending_call *pending,
                               pending, &pending->attempt);
 }
 
-/* Sends the caller's original request to the front on another node.  The
- * request is the first field of our packed message, and together with its
- * length prefix it is exactly the argument that the caller passed. */
-static ht_err call_front(struct hts_kv_pending_call *pending,
-                         uint32_t timeout_ms)
-{
-    struct hti_pb_in in = hti_pb_open(
-        (ht_bytes){pending->bytes + HTI_KV_STORE_ROOM, pending->len});
-    ht_args args = HT_ARGS_INIT;
-    const uint8_t *start;
-    ht_bytes request;
-    char name[80];
-    uint32_t key;
-    ht_err err;
-
-    (void)!hti_pb_key(&in, &key);
-    start = in.p;
-    (void)!hti_pb_len(&in, &request);
-    ht_args_bytes(&args, start, (size_t)(in.p - start));
-    hts_kv_front_name(pending->front->store, name);
-    err = args.err != HT_OK
-              ? args.err
-              : ht_call_name_async(pending->front->self, pending->to, name,
-                                   pending->method, args.data, args.len,
-                                   timeout_ms, on_front_reply, pending,
-                                   &pending->attempt);
-    ht_args_fini(&args);
-    return err;
-}
-
 /* Returns the timeout for the next attempt. */
 static uint32_t attempt_ms(const struct hts_kv_pending_call *pending,
                            uint64_t now)
 {
     uint64_t left = pending->deadline_ms - now;
 
-    /* Time out at the caller's deadline if we are sending to, or relaying for,
+    /* Time out at the caller's deadline if we are relaying for
      * the front (store proxy) on another node.  That front gives up at this
      * deadline. */
-    if (pending->way == HTI_KV_BY_FRONT ||
-        pending->source == HTI_KV_FOR_FRONT) {
+    if (pending->source == HTI_KV_FOR_FRONT) {
         return (uint32_t)(pending->wanted_ms < pending->deadline_ms
                               ? pending->wanted_ms - now + 1
                               : left);
@@ -357,8 +285,7 @@ static void send_attempt(struct hts_kv_pending_call *pending)
             (pending->source == HTI_KV_FOR_FRONT ? 0 : pending->more_ms);
     if (pending->to[0] != '\0') {
         ht_send_restricted(pending->restriction);
-        err = (pending->way == HTI_KV_BY_FRONT ? call_front : call_member)(
-            pending, timeout_ms);
+        err = call_member(pending, timeout_ms);
         ht_send_restricted(0);
     }
     if (err != HT_OK) {

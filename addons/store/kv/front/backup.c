@@ -30,10 +30,6 @@ refuse(ht_actor *self, const struct passed *passed, ht_err err, const char *why)
         (void)HTI_CONCAT(reason, sizeof(reason),
                          ht_node_name(ht_actor_node(self)),
                          " is no administrator of ", passed->member);
-    } else if (err == HT_ENOVARIANT) {
-        (void)HTI_CONCAT(reason, sizeof(reason), passed->member,
-                         " runs a release before 0.4.0");
-        err = HT_EFAILED;
     } else {
         (void)HTI_CONCAT(reason, sizeof(reason), passed->member, ": ",
                          why[0] != '\0' ? why : ht_strerror(err));

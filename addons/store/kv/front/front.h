@@ -41,8 +41,7 @@
 /* The method that announces that a new store has stopped serving, because a
  * peer knows of another store with the same name (form/probation.h).  The
  * argument is the new store's id.  A front forwards the call to all the members
- * that it can reach, except in release 0.4.0.  This is a call rather than a
- * cast because a front of that release would log a cast as a mistake. */
+ * that it can reach. */
 #define HTI_KV_WITHDRAWN "HtKvWithdrawn"
 
 struct hts_kv_own;
@@ -146,9 +145,6 @@ enum hts_kv_source {
 enum hts_kv_way {
     HTI_KV_DIRECT,  /* the member replies, or redirects us to the leader */
     HTI_KV_RELAYED, /* the member may relay the request to the leader */
-    /* The member is too old to relay, so we send the caller's request to the
-     * front on its node. */
-    HTI_KV_BY_FRONT,
 };
 
 /* A request that the front is working on, with its retry state. */
@@ -159,7 +155,6 @@ struct hts_kv_pending_call {
     ht_call call;
     /* The caller's access restriction, which the member enforces. */
     unsigned restriction;
-    const char *method; /* service method; NULL for HTI_KV_FOR_FRONT */
     /* The store that the latest attempt was addressed to.  This never changes
      * for a request that we relay for another front, and changes at most once
      * for a request from catch_up.c. */

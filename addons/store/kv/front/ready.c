@@ -76,7 +76,6 @@ void hts_kv_ready_read(struct hts_kv_front *front,
     ask.get = &get;
     pending->source = source;
     pending->store = hts_kv_front_wanted(front);
-    pending->method = "Get";
     pending->again = true;
     pending->wanted_ms = UINT64_MAX;
     at = hts_kv_front_message(pending,

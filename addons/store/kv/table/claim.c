@@ -6,8 +6,6 @@
 
 #include "base/text/utf8.h"
 
-/* Encodes a claim.  Release 0.4.0 reads and writes only the first four
- * numbers. */
 void hts_table_claim_put(const struct hts_table_claim *claim, ht_args *out)
 {
     ht_args_u64(out, claim->id);

@@ -16,7 +16,7 @@
  *    one started wins.
  * 6. The older store wins, or, between copies, the one with the longer log.
  *
- * If the other member uses Raft or runs release 0.4.0, only rules 1 and 6
+ * If the other member uses Raft, only rules 1 and 6
  * apply, because it implements no others.  A store on Raft counts as the older
  * one.  Given the same two claims, both members reach the same result.
  *
@@ -35,8 +35,8 @@ struct hts_table_claim {
      * its database. */
     uint64_t since, applied;
 
-    /* True if the fields below are set.  Members that use Raft or run release
-     * 0.4.0 do not send them. */
+    /* True if the fields below are set.  Members that use Raft do not send
+     * them. */
     bool is_full;
     uint64_t applied_id;
     /* How long ago the member started, and how long ago it first served.  These

@@ -102,11 +102,6 @@ void hts_table_rivals_answer(const struct hts_table_rivals *rivals,
     ht_reader reader = ht_reader_block(args.data, args.len);
     uint64_t oldest = ht_read_u64(&reader);
 
-    /* If we are yielding, hide our store from a caller that runs release 0.4.0,
-     * which would otherwise yield even to a member that is itself yielding. */
-    if (args.len == 0 && log->member->withdrawn) {
-        claim.id = 0;
-    }
     if (!log->serves ||
         (claim.applied >= oldest && log->now_ms - log->heard_ms < FRESH_MS)) {
         reply_with(rivals, &claim, call);

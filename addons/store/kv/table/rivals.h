@@ -17,8 +17,7 @@
 
 /* The method by which one member asks another for its claim.  The argument is
  * the number of an entry that the caller has applied.  If the callee has not
- * applied that entry yet, it reads its log before replying.  Release 0.4.0
- * sends no argument. */
+ * applied that entry yet, it reads its log before replying. */
 #define HTI_KV_CLAIM "HtKvClaim"
 
 /* A request for another member's claim, and its result. */

@@ -52,8 +52,6 @@ enum hts_wire_kind {
     HTI_WIRE_REMOVED,   /* tells a member that it has been removed */
     HTI_WIRE_LEAVE,     /* the sender asks to be removed from the group */
 
-    /* Releases before 0.5.0 cannot decode the next two kinds, and drop them. */
-
     /* Asks whether a member still has an entry that it has acknowledged. */
     HTI_WIRE_PROBE,
     /* The sender has lost entries, and no longer participates in the group. */
