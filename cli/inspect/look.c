@@ -123,7 +123,7 @@ static const struct {
     {"handled", "hardtack_messages_handled_total"},
     {"dropped", "hardtack_messages_dropped_total"},
     {"runnable", "hardtack_actors_runnable"},
-    {"timers", "hardtack_timers"},
+    {"timers", "hardtack_timers_fired_total"},
     {"calls", "hardtack_calls_in_flight"},
     {"jobs_refused", "hardtack_jobs_refused_total"},
     {"strangers_waiting", "hardtack_strangers"},

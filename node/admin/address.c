@@ -48,17 +48,6 @@ static bool split_target(Hardtack__Admin__Target *target,
     return true;
 }
 
-/* Returns a pointer to the @ that follows NAME in NAME@NODE@HOST, or NULL if
- * `text` is not in that form.  NAME may itself contain an @. */
-static const char *find_name_separator(const char *text)
-{
-    const char *last = strrchr(text, '@');
-    const char *at =
-        last != NULL ? memrchr(text, '@', (size_t)(last - text)) : NULL;
-
-    return at != text ? at : NULL;
-}
-
 /* The state of a search for a peer by its short name (the NODE in NODE@HOST).
  * Unlike ht_target_resolve(), this search includes Erlang nodes and nodes with
  * restricted rights, since the operator has explicitly asked for the node. */
@@ -88,7 +77,6 @@ static void match_short_name(const ht_peer_info *peer, void *arg)
 static bool expand_address(ht_node *node, Hardtack__Admin__Target *target)
 {
     const char *text = target->name, *colon = strchr(text, ':');
-    const char *at = find_name_separator(text);
     struct search search = {.name = text, .len = strcspn(text, ":")};
     ht_target meant;
 
@@ -105,11 +93,8 @@ static bool expand_address(ht_node *node, Hardtack__Admin__Target *target)
     if (colon != NULL && colon[1] != '\0') {
         ht_peer_each(node, match_short_name, &search);
     }
-    if (search.found == 1) {
-        return split_target(target, search.node, colon + 1, strlen(colon + 1));
-    }
-    return at == NULL ||
-           split_target(target, at + 1, text, (size_t)(at - text));
+    return search.found != 1 ||
+           split_target(target, search.node, colon + 1, strlen(colon + 1));
 }
 
 bool hti_admin_complete_target(ht_node *node, ProtobufCMessage *request)
@@ -117,5 +102,5 @@ bool hti_admin_complete_target(ht_node *node, ProtobufCMessage *request)
     Hardtack__Admin__Target *target = target_of(request);
 
     return target == NULL || target->node[0] != '\0' ||
-           strpbrk(target->name, ":@") == NULL || expand_address(node, target);
+           strchr(target->name, ':') == NULL || expand_address(node, target);
 }

@@ -2,7 +2,7 @@
 /* address.h - expands the short forms that an operator may use to name an actor
  * on another node in a request to the administration service.  The full form is
  * NODE@HOST:NAME, where NODE@HOST is the node's name and NAME is the actor's.
- * The short forms are NODE:NAME and NAME@NODE@HOST.
+ * The short forms are NODE:NAME and :NAME.
  *
  * Thread: call the function only from a handler of hardtack.admin, the actor
  * that implements the service. */

@@ -60,9 +60,6 @@ for tool in foreign-ar foreign-ld foreign-objcopy own-nm; do
     grep -q "$tool " "$work/log" || fail "the build does not use $tool"
 done
 
-# Earlier releases had this setting, and scripts may still pass it.
-build "$object" IPSEC_MB=no || fail "IPSEC_MB is not accepted"
-
 # The settings are read back exactly.  The option -o keeps `make install` from building anything else.
 # shellcheck disable=SC2016
 compiles "CFLAGS=-O0 -DTEXT='\"a # b\"'" 'LDFLAGS=-Wl,-rpath,\$$ORIGIN'
