@@ -19,6 +19,8 @@
 #include "node/subprocess/child/tell.h"
 #include "node/subprocess/code.h"
 
+_Static_assert(HT_PLUGIN_ABI == HT_RELEASE, "raise it with each release");
+
 /* The settings in a [plugin NAME] section. */
 struct plugin {
     const char *label;
@@ -116,11 +118,10 @@ static ht_err load(const char *path, struct loaded *one)
                  "%s is no Hardtack plugin: it exports no ht_plugin_main",
                  plugin->path);
     } else if (found->abi != HT_PLUGIN_ABI) {
-        snprintf(
-            error, sizeof(error),
-            "the plugin %s was built for plugin interface %u; this program "
-            "has %u",
-            plugin->path, found->abi, (unsigned)HT_PLUGIN_ABI);
+        snprintf(error, sizeof(error),
+                 "the plugin %s was built for another release; compile it "
+                 "again for release " HT_VERSION,
+                 plugin->path);
     } else if (found->start == NULL || found->name == NULL) {
         snprintf(error, sizeof(error),
                  "the plugin %s has no name or no start function",

@@ -11,8 +11,9 @@
 
 #include <hardtack.h>
 
-/** The version of the plugin interface that this header describes. */
-#define HT_PLUGIN_ABI 1
+/** The release that this header belongs to.  A plugin that was built for
+ * another release is refused, and must be compiled again. */
+#define HT_PLUGIN_ABI 13
 
 /** Describes a plugin to the program that loads it. */
 typedef struct ht_plugin {

@@ -31,11 +31,6 @@ static ht_entity_message plan; /* what the method Plan posts */
 
 /* ---- the storage -------------------------------------------------------- */
 
-static const struct hte_more_with_rows *wrapped(void)
-{
-    return (const struct hte_more_with_rows *)way_rows_storage.more;
-}
-
 static ht_err on_answer(ht_actor *self, void *arg)
 {
     struct trip *trip = arg;
@@ -70,20 +65,23 @@ static void read_rows(void *storage,
     } else if (reads.error != HT_OK) {
         done(arg, reads.error, NULL, 0);
     } else {
-        wrapped()->rows.read(storage, self, type, id, range, done, arg);
+        way_rows_storage.more->rows->read(storage, self, type, id, range, done,
+                                          arg);
     }
 }
 
 static const ht_entity_storage *wrap_storage(void)
 {
-    static struct hte_more_with_rows more;
+    static struct ht_entity_storage_more more;
+    static struct hte_rows_storage rows;
     static ht_entity_storage storage;
 
-    more = *wrapped();
-    more.more.of = &storage;
-    more.rows.read = read_rows;
+    more = *way_rows_storage.more;
+    rows = (struct hte_rows_storage){more.rows->write, read_rows};
+    more.of = &storage;
+    more.rows = &rows;
     storage = way_rows_storage;
-    storage.more = &more.more;
+    storage.more = &more;
     return &storage;
 }
 

@@ -431,9 +431,9 @@ static void keep_records(void *storage,
     done(arg, record->due_ms != 0 ? HT_EARGS : HT_OK, NULL, 0);
 }
 
-static const struct hte_more_with_rows with_rows = {
-    .more = {&way_rows_storage, keep_records, keep_records},
-    .rows = {to_write_rows, to_read_rows}};
+static const struct hte_rows_storage row_ops = {to_write_rows, to_read_rows};
+static const struct ht_entity_storage_more with_rows = {
+    &way_rows_storage, keep_records, keep_records, &row_ops};
 
 const ht_entity_storage way_rows_storage = {.open = to_open,
                                             .read = to_read,
@@ -441,7 +441,7 @@ const ht_entity_storage way_rows_storage = {.open = to_open,
                                             .due = to_due,
                                             .append = to_append,
                                             .check = to_check,
-                                            .more = &with_rows.more};
+                                            .more = &with_rows};
 
 /* ---- for the world ------------------------------------------------------ */
 

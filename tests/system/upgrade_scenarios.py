@@ -85,7 +85,7 @@ def bad_code_changes_nothing(scene):
     node = start(scene, "--drain", "4s", settings=AT_ONCE, more=load_section(scene))
     pid, whole = shop(node)["pid"], code(scene)
     for data, why in ((b"garbage" * 99, "is not a shared object"), (whole[:-1], "is truncated"),
-                      (code(scene, source=scene.plugin("abi")), "was built for plugin interface 99"),
+                      (code(scene, source=scene.plugin("abi")), "was built for another release"),
                       (code(scene, source=scene.plugin("empty")), "exports no ht_plugin_main"),
                       (whole.replace(b"ht_spawn\0", b"ht_spaxn\0"), "undefined symbol: ht_spaxn"),
                       (code(scene, 2, "fail"), "access refused"),

@@ -44,6 +44,7 @@ struct ht_entity_storage_more {
     /* Lists the ids of the records that are waiting to be deleted.  Returns up
      * to record->number ids, starting after record->id. */
     hte_storage_fn *forgotten;
+    const struct hte_rows_storage *rows; /* NULL if it cannot keep rows */
 };
 
 #endif /* HTE_ENTITY_STORAGE_REMOVAL_H */

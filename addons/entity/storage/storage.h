@@ -48,10 +48,7 @@ hte_abilities_of(const ht_entity_storage *storage)
         abilities.list = storage->list != NULL;
         abilities.remove =
             storage->more != NULL && storage->more->of == storage;
-    }
-    if (abilities.remove && storage->more->remove == storage->more->forgotten) {
-        abilities.rows =
-            &((const struct hte_more_with_rows *)storage->more)->rows;
+        abilities.rows = abilities.remove ? storage->more->rows : NULL;
     }
     return abilities;
 }
