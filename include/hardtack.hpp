@@ -599,11 +599,8 @@ ht_err restore(ht_actor *actor, const ht_saved *saved, ht_reader *in)
 
 template <class T, bool Launched> const ht_behavior_more *with_carry()
 {
-    static const ht_carry carry = {T::carried.kind,
-                                   T::carried.version,
-                                   save<T>,
-                                   guard<restore<T, Launched>>,
-                                   {}};
+    static const ht_carry carry = {T::carried.kind, T::carried.version, save<T>,
+                                   guard<restore<T, Launched>>};
     static const ht_behavior_more more = [] {
         ht_behavior_more made = {};
 

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/report/reserved.h"
 #include "node/admin/admin.h"
 #include "node/config/config.h"
 
@@ -336,9 +335,6 @@ static void make_nodes(struct sim *sim, const ht_sim_config *config)
 /* Returns why the configuration is invalid, or NULL if it is valid. */
 static const char *why_invalid(const ht_sim_config *c)
 {
-    if (HTI_ASKS_MORE(c)) {
-        return "config is of a newer library";
-    }
     if (c->nodes > HT_SIM_NODES_MAX || c->members > MEMBERS_MAX) {
         return "too many nodes or members";
     }

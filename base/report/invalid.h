@@ -13,16 +13,10 @@
 #include <hardtack/node.h>
 
 #include "base/os/error_message.h"
-#include "base/report/reserved.h"
 
-#define HTI_NOT_ZEROED "was not zeroed, or is for a newer library"
-
-/* Performs the checks that apply to every public struct.  Evaluates to a
- * description of the problem, or to NULL if there is none. */
-#define HTI_WHY_INVALID(given)                                                 \
-    ((given) == NULL        ? "it is NULL"                                     \
-     : HTI_ASKS_MORE(given) ? "it " HTI_NOT_ZEROED                             \
-                            : NULL)
+/* Evaluates to a description of the problem if `given` is NULL, and otherwise
+ * to NULL. */
+#define HTI_WHY_INVALID(given) ((given) == NULL ? "it is NULL" : NULL)
 
 /* Returns HT_OK if problem is NULL.  Otherwise logs the problem and returns
  * HT_EINVAL.  type is the name of the struct. */

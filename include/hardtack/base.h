@@ -22,9 +22,7 @@ extern "C" {
 #endif
 
 /* Zero every struct before you fill it in, because zero selects each member's
- * default.  Members named `reserved` leave space for future additions, and must
- * stay zero.  If a program passes a struct that sets a member unknown to this
- * version of the library, the function returns HT_EINVAL. */
+ * default. */
 
 /** A timeout that never expires.  A timeout of 0 does not mean "forever": each
  * function documents what 0 means, usually a default. */

@@ -70,7 +70,6 @@ typedef struct ht_carry {
      * the upgrade fails and the old code keeps running with all its actors.  As
      * with init, terminate is not called if restore returns an error. */
     ht_err (*restore)(ht_actor *self, const ht_saved *saved, ht_reader *in);
-    uint64_t reserved[4]; /* must be zero */
 } ht_carry;
 
 /** Appends a file descriptor to the state being saved.  Call this from the save

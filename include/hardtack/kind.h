@@ -47,7 +47,6 @@ typedef struct ht_kind_spec {
     /* If true, only this node may spawn the kind.  Setting actor.local_only
      * implies this. */
     bool local_only;
-    uint64_t reserved[4]; /* must be zero */
 } ht_kind_spec;
 
 /**
@@ -121,7 +120,6 @@ typedef struct ht_remote_spec {
      * values of a Pydantic model exactly as they were sent.  See
      * ht_send_vouched(). */
     uint64_t vouched;
-    uint64_t reserved[3]; /* must be zero */
 } ht_remote_spec;
 
 /** The result of ht_spawn_on_async(). */

@@ -86,7 +86,6 @@ typedef struct ht_kv_config {
      * run ht_postgres_part, and must not set `directory`, `bootstrap` or
      * `members`. */
     const char *postgres;
-    uint64_t reserved[4]; /* must be zero */
 } ht_kv_config;
 
 /**
@@ -176,7 +175,6 @@ typedef struct ht_kv_put_opts {
     uint64_t lease;
     /* If nonzero, the key is deleted after this many milliseconds. */
     uint64_t ttl_ms;
-    uint64_t reserved[2]; /* must be zero */
 } ht_kv_put_opts;
 
 /* ht_kv_get(), ht_kv_put(), ht_kv_swap(), ht_kv_del() and ht_kv_commit() block
@@ -363,7 +361,6 @@ typedef struct ht_kv_watch_spec {
     ht_kv_event_fn on_event;
     /* Passed as the last argument to on_event. */
     void *arg;
-    uint64_t reserved[4]; /* must be zero */
 } ht_kv_watch_spec;
 
 /** A subscription to key changes, returned by ht_kv_watch_start(). */
@@ -413,7 +410,6 @@ typedef struct ht_global_config {
     /* How long the global names of this node's actors stay reserved after the
      * node dies.  Default: 10000; minimum: 1000. */
     uint32_t lease_ms;
-    uint64_t reserved[4]; /* must be zero */
 } ht_global_config;
 /**
  * Configures how this node registers global names, which are actor names that

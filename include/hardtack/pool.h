@@ -88,7 +88,6 @@ typedef struct ht_pool_spec {
      * NULL.  This lets ht_group_route() choose among the pools on several
      * nodes. */
     const char *group;
-    uint64_t reserved[4]; /* must be zero */
 } ht_pool_spec;
 
 /**

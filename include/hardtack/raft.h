@@ -173,7 +173,6 @@ typedef struct ht_raft_config {
      * hardtack.conf(5).  Needed only for a group created before release
      * 0.1.0. */
     const char *secret_file;
-    uint64_t reserved[7]; /* must be zero */
 } ht_raft_config;
 
 /**

@@ -69,7 +69,6 @@ typedef struct ht_subprocess_spec {
      * and `args` holds the script's arguments.  The node keeps its own copy of
      * the script, as it does for a plugin. */
     const char *script;
-    uint64_t reserved[7]; /* must be zero */
 } ht_subprocess_spec;
 
 /**

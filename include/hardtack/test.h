@@ -97,7 +97,6 @@ typedef struct ht_sim_config {
      * configured with `bootstrap`, and the simulation adds the other replicas
      * once. */
     bool self_forming;
-    uint64_t reserved[7]; /* must be zero */
 } ht_sim_config;
 
 /**

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/report/reserved.h"
 #include "node/config/ignored.h"
 #include "node/config/internal.h"
 
@@ -235,10 +234,9 @@ ht_err hti_settings_check_roles(const struct hti_settings *s,
         const ht_role_times *at =
             more->role_times != NULL ? &more->role_times[i] : NULL;
 
-        if (at == NULL || at->role == NULL || HTI_ASKS_MORE(at)) {
-            return hti_start_fail(
-                HT_EINVAL,
-                "role_times is NULL, lacks a role, or is of a newer library");
+        if (at == NULL || at->role == NULL) {
+            return hti_start_fail(HT_EINVAL,
+                                  "role_times is NULL, or lacks a role");
         }
         err = lists_role(&config->access, at->role)
                   ? hti_settings_check_times(s, "role", at->role,

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "actor/runtime.h"
-#include "base/report/reserved.h"
 #include "base/report/setting.h"
 #include "base/text/node_name.h"
 #include "node/config/table.h"
@@ -73,31 +72,6 @@ void hti_settings_free(struct hti_settings *settings)
 }
 
 /* ---- checks ------------------------------------------------------------- */
-
-/* Returns whether the caller has set any reserved field, which means that it
- * was built for a newer version of the library. */
-static bool uses_reserved_fields(const ht_config *config)
-{
-    bool more = config->more != NULL && HTI_ASKS_MORE(config->more);
-
-    for (size_t i = 0; config->listeners != NULL && i < config->listeners_count;
-         i++) {
-        more = more || HTI_ASKS_MORE(&config->listeners[i]);
-    }
-    for (size_t i = 0; config->peers != NULL && i < config->peers_count; i++) {
-        more = more || HTI_ASKS_MORE(&config->peers[i]);
-    }
-    return more;
-}
-
-static ht_err copy_struct(struct hti_settings *s, const ht_config *config)
-{
-    if (uses_reserved_fields(config)) {
-        return hti_start_fail(HT_EINVAL, "config is of a newer library");
-    }
-    s->c = *config;
-    return HT_OK;
-}
 
 static bool is_name(const char *text)
 {
@@ -657,13 +631,13 @@ ht_err hti_settings_new(const ht_config *config,
         copy_given_cookies,
     };
     struct hti_settings *s = calloc(1, sizeof(*s));
-    ht_err err;
+    ht_err err = HT_OK;
 
     if (s == NULL || (s->memory = hti_arena_new(SIZE_MAX)) == NULL) {
         free(s);
         return HT_ENOMEM;
     }
-    err = copy_struct(s, config);
+    s->c = *config;
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]) && err == HT_OK;
          i++) {
         err = steps[i](s);

@@ -20,7 +20,7 @@ struct request {
 
 static const char *why_invalid(const ht_dest *to)
 {
-    if (to == NULL || HTI_ASKS_MORE(to)) {
+    if (to == NULL) {
         return HTI_WHY_INVALID(to);
     }
     return (to->name != NULL) == !ht_ref_is_none(to->ref)

@@ -98,9 +98,6 @@ static ht_err make_target(struct hti_server *server,
     if (address == NULL || hti_address_parse(address, &parsed, &why) != HT_OK) {
         return hti_start_fail(HT_EINVAL, "%s", why);
     }
-    if (HTI_ASKS_MORE(opts)) {
-        return hti_start_fail(HT_EINVAL, "ht_connect_opts " HTI_NOT_ZEROED);
-    }
     if ((int)opts->encryption < HT_ENCRYPT_DEFAULT ||
         (int)opts->encryption > HT_ENCRYPT_NONE ||
         (int)opts->protocol < HT_PROTOCOL_DEFAULT ||

@@ -70,7 +70,6 @@ TEST(test_destinations)
     expect(open_stream((ht_dest){.name = "a", .all = true}), "a stream");
     expect(open_stream((ht_dest){.name = "a", .retry = 5}), "is in tries");
     expect(open_stream((ht_dest){.name = "a", .window = 65537}), "window");
-    expect(open_stream((ht_dest){.name = "a", .reserved = {1}}), "not zeroed");
     expect(ht_group_route(host.node, NULL, "g", &(ht_route){.by = HT_BY_KEY},
                           &(ht_ref){0}),
            "ht_route why=\"HT_BY_KEY needs a key");

@@ -175,9 +175,6 @@ TEST(test_what_is_no_route)
     CHECK_ERR(ht_group_route(nodes[0]->node, NULL, "g",
                              &(ht_route){.by = HT_BY_KEY}, &ref),
               HT_EINVAL);
-    CHECK_ERR(ht_group_route(nodes[0]->node, NULL, "g",
-                             &(ht_route){.reserved = {1}}, &ref),
-              HT_EINVAL);
     pipe_free(w);
 }
 

@@ -347,8 +347,7 @@ static void make_mistakes(ht_actor *self)
     const ht_entity_range ranges[] = {{.limit = HT_ENTITY_PAGE_MAX + 1},
                                       {.prefix = key},
                                       {.after = key},
-                                      {.before = "\xff"},
-                                      {.reserved[3] = 1}};
+                                      {.before = "\xff"}};
 
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         CHECK_ERR(ht_entity_put_row(self, bad[i], (ht_bytes){0}), HT_EINVAL);

@@ -150,8 +150,6 @@ TEST(test_invalid_declarations_are_refused)
                                      {.name = "d", .type = ROWS(reading)},
                                      {.name = "r", .type = ROWS(wide)},
                                      {.name = NULL}};
-    const ht_entity_table newer[] = {
-        {.name = "r", .type = ROWS(reading), .reserved[3] = 1}, {.name = NULL}};
     ProtobufCMessageDescriptor nameless = *ROWS(reading);
     char too_long[66] = "";
 
@@ -165,8 +163,6 @@ TEST(test_invalid_declarations_are_refused)
     check_invalid(table("r", NULL), "a table needs a type");
     check_invalid(table("r", &nameless), "CODE_SIZE");
     check_invalid(&(ht_entity_type_more){.tables = twice}, "the same name");
-    check_invalid(&(ht_entity_type_more){.tables = newer}, "a table ");
-    check_invalid(&(ht_entity_type_more){.reserved[14] = 1}, "more ");
 }
 
 TEST(test_a_declaration_may_have_no_tables)

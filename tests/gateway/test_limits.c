@@ -506,7 +506,6 @@ TEST(test_configurations_that_are_refused)
         {{.port = HT_PORT_ANY, .certificate = "/none", .private_key = "/none"},
          HT_ENOENT,
          "/none"},
-        {{.port = HT_PORT_ANY, .reserved = {1}}, HT_EINVAL, "newer library"},
         {{.port = HT_PORT_ANY, .rules_count = 1}, HT_EINVAL, "NULL"},
         {{.port = HT_PORT_ANY, .message_bytes_max = 1u << 30},
          HT_ECONFIG,

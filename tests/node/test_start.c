@@ -414,18 +414,8 @@ TEST(test_the_times_of_roles_and_peers)
     refused(&c, HT_EINVAL, "lacks a role");
 }
 
-/* What a newer program has set there is no member that we know. */
-TEST(test_a_newer_config)
+TEST(test_no_config)
 {
-    ht_config c = good();
-    ht_listener_config listener = {.port = HT_PORT_ANY, .reserved = {1}};
-
-    c.more = &(ht_config_more){.reserved = {1}};
-    refused(&c, HT_EINVAL, "newer library");
-    c.more = NULL;
-    c.listeners = &listener;
-    c.listeners_count = 1;
-    refused(&c, HT_EINVAL, "newer library");
     CHECK_ERR(ht_node_start(NULL, NULL), HT_EINVAL);
     ht_node_free(NULL);
 }

@@ -96,7 +96,7 @@ ht_err ht_entity_assign(ht_node *node,
 
     if (node == NULL || type == NULL || type[0] == '\0' ||
         type[hte_type_len(type)] != '\0' || assignment == NULL ||
-        HTI_ASKS_MORE(assignment) || assignment->storage == NULL ||
+        assignment->storage == NULL ||
         hte_why_invalid_storage(assignment->storage) != NULL ||
         ht_is_subprocess(node)) {
         return HT_EINVAL;

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/report/reserved.h"
 #include "base/report/setting.h"
 #include "base/text/utf8.h"
 
@@ -199,13 +198,12 @@ ht_err gw_issuer_settings_copy(struct hti_arena *memory,
                                size_t why_len)
 {
     ht_gateway_issuer copy = all[index];
-    const char *wrong =
-        HTI_ASKS_MORE(&copy) ? "it is of a newer library" : check(all, index);
+    const char *wrong = check(all, index);
     ht_err err;
 
     if (wrong != NULL) {
         (void)snprintf(why, why_len, "%s", wrong);
-        return HTI_ASKS_MORE(&copy) ? HT_EINVAL : HT_ECONFIG;
+        return HT_ECONFIG;
     }
     err = hti_settings_fill(gw_issuer_settings, &copy, sizeof(copy), why,
                             why_len);

@@ -14,7 +14,6 @@
 #include "addons/store/raft/settings.h"
 #include "addons/store/raft/tools.h"
 #include "base/os/error_message.h"
-#include "base/report/reserved.h"
 #include "base/report/setting.h"
 
 static _Thread_local char *start_error;
@@ -68,10 +67,6 @@ static ht_err copy_config(ht_raft *raft, const ht_raft_config *config)
     char why[256];
     ht_err err;
 
-    if (HTI_ASKS_MORE(config)) {
-        hts_raft_set_error("config", "is of a newer library");
-        return HT_EINVAL;
-    }
     *copy = *config;
     if (!hts_raft_group_valid(copy->group)) {
         hts_raft_set_error("group", "1 to 64 of a-z A-Z 0-9 . _ -");

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "addons/store/kv/client/use.h"
-#include "base/report/reserved.h"
 #include "proto/pb.h"
 
 /* ---- building a transaction ---------------------------------------------- */
@@ -75,8 +74,7 @@ void ht_kv_txn_put(ht_kv_txn *txn,
     PutRequest put = HARDTACK__KV__PUT_REQUEST__INIT;
     Op op = HARDTACK__KV__OP__INIT;
 
-    if (accepts(txn, key != NULL && (data != NULL || len == 0) &&
-                         (opts == NULL || !HTI_ASKS_MORE(opts)))) {
+    if (accepts(txn, key != NULL && (data != NULL || len == 0))) {
         put.key = (char *)(uintptr_t)key;
         put.data_case = HARDTACK__KV__PUT_REQUEST__DATA_VALUE;
         put.value = (ProtobufCBinaryData){len, (uint8_t *)(uintptr_t)data};
