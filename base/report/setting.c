@@ -397,11 +397,10 @@ const char *hti_setting_syntax(const ht_setting *setting, char *buf, size_t len)
         }
     } else {
         (void)snprintf(buf, len, "%s",
-                       setting->type == HT_SETTING_BOOL     ? "yes | no"
-                       : setting->type == HT_SETTING_MODE   ? "OCTAL"
-                       : setting->type == HTI_SETTING_ALIAS ? "VALUE"
-                       : setting->type == HT_SETTING_TEXT   ? "TEXT"
-                                                            : "LIST");
+                       setting->type == HT_SETTING_BOOL   ? "yes | no"
+                       : setting->type == HT_SETTING_MODE ? "OCTAL"
+                       : setting->type == HT_SETTING_TEXT ? "TEXT"
+                                                          : "LIST");
     }
     return buf;
 }
@@ -415,8 +414,7 @@ fill_one(const ht_setting *setting, void *base, char *why, size_t why_len)
     const char *text;
     uint64_t value;
 
-    if (setting->type == HT_SETTING_LIST ||
-        setting->type == HTI_SETTING_ALIAS) {
+    if (setting->type == HT_SETTING_LIST) {
         return HT_OK;
     }
     if (setting->type == HT_SETTING_TEXT) {
@@ -486,9 +484,6 @@ bool hti_setting_equal(const ht_setting *setting, const void *a, const void *b)
     const char *const *left, *const *right;
     bool same;
 
-    if (setting->type == HTI_SETTING_ALIAS) {
-        return true;
-    }
     if (setting->type != HT_SETTING_TEXT && setting->type != HT_SETTING_LIST) {
         return get(setting, a) == get(setting, b);
     }

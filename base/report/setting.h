@@ -14,34 +14,6 @@
 /* The configuration keywords for the values of ht_encryption. */
 #define HTI_ENCRYPTION_WORDS "cookie tls none"
 
-/* HTI_ALIAS() declares a row in a settings table that gives a second name to an
- * earlier row.  An alias has no field of its own, and gets a one-line mention
- * in the manual.  If the row also sets .option, `hardtack start` accepts that
- * option too.
- *
- *   {HTI_ALIAS("peers", "protocol"), .option = "peers"}, */
-#define HTI_SETTING_ALIAS ((ht_setting_type)0x40)
-#define HTI_ALIAS(alias, of)                                                   \
-    .name = (alias), .type = HTI_SETTING_ALIAS, .words = (of),                 \
-    .help = "An alias for " of "."
-
-/* Declares a row in a table of sections, which makes a section named `alias` be
- * read as the section `of` if it contains the setting `with`.  A real section
- * may have the same name as the alias.
- *
- *   {HTI_SECTION_ALIAS("allow", "claim", "clients")}, */
-#define HTI_SECTION_ALIAS(alias, with, of)                                     \
-    .name = (alias),                                                           \
-    .help = "An [" alias "] section that has the `" with                       \
-            "` setting is treated as a [" of "] section.",                     \
-    .settings = (const ht_setting[])                                           \
-    {                                                                          \
-        {HTI_ALIAS(with, of)},                                                 \
-        {                                                                      \
-            .name = NULL                                                       \
-        }                                                                      \
-    }
-
 /* HTI_END_OF_OWN_SECTION terminates the settings table of each of Hardtack's
  * built-in sections.  It indicates that quotes and comments are stripped from
  * the section's values, whereas values in a section defined by the program are
@@ -68,12 +40,6 @@ static inline bool hti_section_is_own(const ht_section *section)
 static inline bool hti_setting_is_literal(const ht_setting *setting)
 {
     return setting->type == HT_SETTING_TEXT && setting->words != NULL;
-}
-
-static inline bool hti_section_is_alias(const ht_section *section)
-{
-    return section->settings[0].name != NULL &&
-           section->settings[0].type == HTI_SETTING_ALIAS;
 }
 
 /* Parses `text` and stores the value in the setting's field of the struct

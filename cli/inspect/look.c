@@ -113,47 +113,6 @@ static void print_status(const Hardtack__Admin__StatusReply *s)
     print_metrics(s);
 }
 
-/* The metrics that `status --json` also prints as top-level fields, as it did
- * in the first release. */
-static const struct {
-    const char *field, *metric;
-} status_fields[] = {
-    {"actors", "hardtack_actors"},
-    {"groups", "hardtack_groups"},
-    {"handled", "hardtack_messages_handled_total"},
-    {"dropped", "hardtack_messages_dropped_total"},
-    {"runnable", "hardtack_actors_runnable"},
-    {"timers", "hardtack_timers_fired_total"},
-    {"calls", "hardtack_calls_in_flight"},
-    {"jobs_refused", "hardtack_jobs_refused_total"},
-    {"strangers_waiting", "hardtack_strangers"},
-    {"strangers_evicted", "hardtack_strangers_evicted_total"},
-    /* This counts connections from addresses that have failed to authenticate
-     * too often.  Despite the field's name, such addresses are not barred, only
-     * served last. */
-    {"strangers_barred", "hardtack_strangers_suspect_total"},
-};
-
-static json_t *status_json(const Hardtack__Admin__StatusReply *s)
-{
-    json_t *json = pb_json(&s->base);
-
-    for (size_t i = 0; i < sizeof(status_fields) / sizeof(*status_fields);
-         i++) {
-        double sum = 0;
-
-        for (size_t m = 0; m < s->n_metrics; m++) {
-            if (strcmp(s->metrics[m]->name, status_fields[i].metric) == 0) {
-                sum += s->metrics[m]->value;
-            }
-        }
-        (void)json_object_set_new(
-            json, status_fields[i].field,
-            json_integer(sum >= 0 && sum < 0x1p63 ? (json_int_t)sum : 0));
-    }
-    return json;
-}
-
 static int run_status(void *arg)
 {
     struct look *in = arg;
@@ -164,7 +123,7 @@ static int run_status(void *arg)
     int code = client_admin(client, "Status", &request.base, 0, &reply);
 
     if (code == EXIT_OK && client->json) {
-        code = pb_json_print(status_json((const void *)reply));
+        code = pb_json_print(pb_json(reply));
     } else if (code == EXIT_OK) {
         print_status((const void *)reply);
     }

@@ -135,9 +135,6 @@ static void add_options(const char *heading,
         if (at->type != HT_SETTING_BOOL) {
             option.arg = keep_text(hti_setting_syntax(at, form, len));
         }
-        if (at->type == HTI_SETTING_ALIAS) {
-            option.flags = OPTION_HIDDEN;
-        }
         option.doc = describe(at);
         add_option(&option, section, at, base);
     }

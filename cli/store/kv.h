@@ -70,8 +70,5 @@ int kv_txn(void *in);
 int kv_status(void *in);
 int kv_lease(void *in);
 int kv_restore(void *in);
-/* Implements `hardtack raft verify` and `hardtack kv verify`.  `in` only needs
- * to point to a struct cli. */
-int raft_verify(void *in);
 
 #endif /* CLI_STORE_KV_H */

@@ -139,7 +139,7 @@ find_section(const ht_config_file *file, const char *name, size_t len)
     for (size_t i = 0; (part = hti_config_part(file, i)) != NULL; i++) {
         for (const ht_section *at = part->sections;
              at != NULL && at->name != NULL; at++) {
-            if (is_named(at, name, len) && !hti_section_is_alias(at)) {
+            if (is_named(at, name, len)) {
                 return at;
             }
         }
@@ -356,50 +356,6 @@ open_labelled(struct parse *parse, const ht_section *section, const char *label)
     parse->item = item;
 }
 
-/* Looks ahead through the section that starts at the current line, and returns
- * whether it contains the setting `name`. */
-static bool section_sets(const struct parse *parse, const char *name)
-{
-    size_t len = strlen(name);
-
-    for (const char *at = parse->rest; at != NULL; at = strchr(at, '\n')) {
-        at += *at == '\n';
-        at += space_len(at);
-        if (*at == '[') {
-            break;
-        }
-        if (strncmp(at, name, len) == 0 &&
-            strspn(at + len + space_len(at + len), "=:") > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns the section that a header's name refers to, or NULL.  The name may be
- * an alias (HTI_SECTION_ALIAS) for another section.  An alias applies only if
- * the lines below the header contain the setting that identifies it, and then
- * takes precedence over a real section of the same name. */
-static const ht_section *
-resolve_section(const struct parse *parse, const char *name, size_t len)
-{
-    const ht_part *part;
-
-    for (size_t i = 0; (part = hti_config_part(parse->file, i)) != NULL; i++) {
-        for (const ht_section *at = part->sections;
-             at != NULL && at->name != NULL; at++) {
-            const ht_setting *alias = at->settings;
-
-            if (hti_section_is_alias(at) && is_named(at, name, len) &&
-                section_sets(parse, alias->name)) {
-                return find_section(parse->file, alias->words,
-                                    strlen(alias->words));
-            }
-        }
-    }
-    return find_section(parse->file, name, len);
-}
-
 /* Makes the named section the current one.  `text` is the header without its
  * brackets, such as "node" or "peer b". */
 static void open_section(struct parse *parse, char *text)
@@ -413,7 +369,7 @@ static void open_section(struct parse *parse, char *text)
         len++;
     }
     label = text + len + space_len(text + len);
-    section = resolve_section(parse, text, len);
+    section = find_section(parse->file, text, len);
     if (section != NULL) {
         label = hti_config_label(section, label);
     }
@@ -440,9 +396,6 @@ static const ht_setting *find_setting(const ht_section *section,
     while (at->name != NULL && strcmp(at->name, name) != 0) {
         at++;
     }
-    if (at->name != NULL && at->type == HTI_SETTING_ALIAS) {
-        return find_setting(section, at->words);
-    }
     return at->name != NULL ? at : NULL;
 }
 
@@ -464,7 +417,7 @@ static ht_err unknown_setting(struct parse *parse, const char *name)
     for (size_t i = 0; (part = hti_config_part(parse->file, i)) != NULL; i++) {
         for (const ht_section *at = part->sections;
              at != NULL && at->name != NULL; at++) {
-            if (!hti_section_is_alias(at) && find_setting(at, name) != NULL) {
+            if (find_setting(at, name) != NULL) {
                 len += hti_utf8_format(
                     hint + len, sizeof(hint) - len, "%s [%s]",
                     len == 0 ? "; it belongs in" : " or", at->name);
@@ -917,9 +870,6 @@ void hti_config_differences(const ht_config_file *before,
              section != NULL && section->name != NULL; section++) {
             const ht_setting *at = section->settings;
 
-            if (hti_section_is_alias(section)) {
-                continue;
-            }
             if (section->size != 0) {
                 /* In a labelled section, either all settings can change at run
                  * time (`live`) or none can, so checking the first is

@@ -91,9 +91,6 @@ static void sample_section(FILE *out, const ht_section *section, bool needed)
     fprintf(out, "%s[%s%s]\n", mark, section->name,
             section->size != 0 ? " example" : "");
     for (const ht_setting *s = section->settings; s->name != NULL; s++) {
-        if (s->type == HTI_SETTING_ALIAS) {
-            continue;
-        }
         comment(out, s->help);
         if (s->otherwise != NULL) {
             snprintf(text, sizeof(text), "Default: %s.", s->otherwise);
@@ -108,9 +105,6 @@ static void sample(FILE *out)
 {
     for (const ht_part *const *part = parts; *part != NULL; part++) {
         for (const ht_section *at = (*part)->sections; at->name != NULL; at++) {
-            if (hti_section_is_alias(at)) {
-                continue;
-            }
             fputs(at == hti_node_part.sections ? "" : "\n", out);
             sample_section(out, at, *part == &hti_node_part && at->size == 0);
         }
@@ -192,12 +186,8 @@ static void manual_setting(FILE *out, const ht_setting *s)
 {
     char form[200];
 
-    if (s->type == HTI_SETTING_ALIAS) {
-        fprintf(out, ".It Ic %s\n", s->name);
-    } else {
-        fprintf(out, ".It Ic %s No = Ar %s\n", s->name,
-                hti_setting_syntax(s, form, sizeof(form)));
-    }
+    fprintf(out, ".It Ic %s No = Ar %s\n", s->name,
+            hti_setting_syntax(s, form, sizeof(form)));
     manual_value(out, s);
     if (s->option != NULL) {
         fprintf(out, "Option:\n.Fl -%s .\n", s->option);
@@ -211,11 +201,6 @@ static void settings(FILE *out)
 {
     for (const ht_part *const *part = parts; *part != NULL; part++) {
         for (const ht_section *at = (*part)->sections; at->name != NULL; at++) {
-            if (hti_section_is_alias(at)) {
-                fputs(".Pp\n", out);
-                sentences(out, at->help);
-                continue;
-            }
             fprintf(out, ".Ss [%s%s]\\&\n", at->name,
                     at->size != 0 ? " NAME" : "");
             if (at->help != NULL) {
@@ -450,9 +435,7 @@ static void page_paragraphs(FILE *out, const char *text)
 static void page_cells(FILE *out, const ht_setting *s, bool is_flag)
 {
     char buf[200];
-    const char *form = is_flag || s->type == HTI_SETTING_ALIAS
-                           ? ""
-                           : hti_setting_syntax(s, buf, sizeof(buf));
+    const char *form = is_flag ? "" : hti_setting_syntax(s, buf, sizeof(buf));
 
     page_text(out, form, strlen(form));
     fputs(" | ", out);
@@ -508,11 +491,7 @@ static void page_of_settings(FILE *out)
           out);
     for (const ht_part *const *part = parts; *part != NULL; part++) {
         for (const ht_section *at = (*part)->sections; at->name != NULL; at++) {
-            if (hti_section_is_alias(at)) {
-                page_paragraphs(out, at->help);
-            } else {
-                page_section(out, at);
-            }
+            page_section(out, at);
         }
     }
     mdoc_part(out, man, "settings end\n", "\n.Sh EXAMPLES");

@@ -412,18 +412,6 @@ public = """ % scene.make_cookie()
 
 
 @scenario
-def allow(scene):
-    """[allow NAME] with a claim is the first release's name of [clients NAME]."""
-    scene.run("token", "key", "-o", "key")
-    b = scene.node("b", "--load", scene.plugin("calculator"), config=scene.write(
-        "b.conf", "[security]\ncookie_file = %s\n[gateway]\nport = any\ntoken_key_file = key\n"
-        "[allow staff]\ntargets = calculator\nclaim = role=staff\n" % scene.make_cookie()))
-    for claim, status in (("role=staff", 200), ("role=guest", 403)):
-        text = scene.run("token", "issue", "--key-file", "key", "--user", "ada", "--claim", claim).out
-        equal(call(b.gateway, "calculator/Add", {}, {"Authorization": "Bearer " + text.strip()})[0], status)
-
-
-@scenario
 def hostless(scene):
     """Calls wait for a host of their entity, in order, and delay no others."""
     plugin = scene.plugin("entity")

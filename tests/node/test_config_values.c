@@ -278,37 +278,11 @@ TEST(test_each_own_section_declares_itself)
     CHECK_OK(hti_config_new(NULL, start_commands[0].parts, &file));
     for (size_t i = 0; (part = hti_config_part(file, i)) != NULL; i++) {
         for (const ht_section *at = part->sections; at->name != NULL; at++) {
-            if (!hti_section_is_alias(at) && !hti_section_is_own(at)) {
+            if (!hti_section_is_own(at)) {
                 fail_msg("[%s] keeps quotes", at->name);
             }
         }
     }
-}
-
-TEST(test_alias_of_a_setting)
-{
-    const struct hti_peer_section *peer;
-
-    CHECK_OK(parse("[security]\npeers = any\n",
-                   "[peer p]\npeers = any\n[listen l]\npeers = any\n"));
-    peer = hti_config_find(file, "peer", "p");
-    CHECK(node()->protocol == HT_PROTOCOL_ANY &&
-          peer->set.protocol == HT_PROTOCOL_ANY);
-    CHECK_OK(ht_config_set(file, "security", "peers", "hardtack"));
-    CHECK(node()->protocol == HT_PROTOCOL_HARDTACK);
-    CHECK_ERR(parse("[security]\npeers = any\n", "protocol = any\n"),
-              HT_ECONFIG);
-}
-
-TEST(test_alias_of_a_section)
-{
-    CHECK_OK(parse("[allow a]\n#claim = x\nrole = edge\ntargets = t\n",
-                   "[allow b]\ntargets = t\n  claim = role=x\n"));
-    CHECK(hti_config_find(file, "allow", "a") != NULL);
-    CHECK(hti_config_find(file, "allow", "b") == NULL);
-    CHECK(hti_config_find(file, "clients", "a") == NULL);
-    CHECK(hti_config_find(file, "clients", "b") != NULL);
-    CHECK_ERR(parse("[allow a]\nrole = edge\n", "claim = x\n"), HT_ECONFIG);
 }
 
 CHECK_MAIN(NULL, forget)

@@ -73,8 +73,7 @@ def transactions(scene):
 
 
 @scenario
-def first_release(scene):
-    """The commands and fields that the first release had."""
+def revision_zero_and_counters(scene):
     store, node = one_member(scene)
     node.run("kv", "cas", "new", "1", "--expect-revision", "0")
     node.run("kv", "cas", "new", "2", "--expect-revision", "0", code=1)
@@ -90,7 +89,7 @@ def first_release(scene):
                   "repeated_total", "waiting", "fsync_us", "commit_us", "commit_p99_us"):
         equal(type(status[field]), int, field)
     node.stop()
-    contains(scene.run("kv", "verify", store.directory(1)).out, "whole")
+    contains(scene.run("raft", "verify", store.directory(1)).out, "whole")
 
 
 # ---- a full store ----------------------------------------------------------
