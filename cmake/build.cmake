@@ -88,7 +88,7 @@ foreach(part hardtack raft entity gateway postgres test program)
 endforeach()
 
 # A plugin needs only the generated headers.
-_hardtack_ask(headers "$(patsubst include/%.proto,$(BUILD)/%.pb-c.h,$(wildcard include/hardtack/*.proto))")
+_hardtack_ask(headers "$(foreach end,pb-c.h pb-ht.h,$(patsubst include/%.proto,$(BUILD)/%.$(end),$(wildcard include/hardtack/*.proto)))")
 _hardtack_build(plugin ${headers})
 foreach(part hardtack test)
   add_dependencies(hardtack_${part} hardtack_plugin)

@@ -8,9 +8,11 @@
  * caller gets the reason for a failure. */
 #include <hardtack/method.h>
 
+#include <hardtack/service.h>
 #include <string.h>
 
 #include "actor/event/enter.h"
+#include "actor/send/user.h"
 #include "typed/codec/decode.h"
 #include "typed/pending.h"
 
@@ -141,19 +143,30 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     hti_codec_release(message);
 }
 
-/* Calls on_each for every reply gathered by a call to multiple actors
- * (ht_dest.all).  Each decoded message is valid only during its callback. */
-static void deliver_each_reply(const struct hti_pending *p,
-                               const ht_reply *gathered,
-                               each_fn on_each,
-                               void *arg)
+/* Calls p->on_answer for every reply gathered by a call to multiple actors
+ * (ht_dest.all), and returns the result of the call as a whole.  Each decoded
+ * message is valid only during its callback. */
+static ht_err deliver_each_reply(const struct hti_pending *p,
+                                 const ht_reply *gathered)
 {
     for (ht_answer one = {0}; ht_answer_next(gathered, &one);) {
         ProtobufCMessage *message = NULL;
         ht_err err = hti_pending_decode(p, &one.reply, &one, &message);
 
-        on_each(&one, err, message, arg);
+        ((each_fn)p->on_answer)(&one, err, message, p->data.arg);
         hti_codec_release(message);
+    }
+    hti_note_result(gathered->err, gathered->reason, NULL);
+    return gathered->err;
+}
+
+static void on_gathered(ht_actor *self, const ht_reply *gathered, void *arg)
+{
+    const struct hti_pending *p = arg;
+    ht_err err = deliver_each_reply(p, gathered);
+
+    if (p->on_done != NULL) {
+        p->on_done(self, err, p->data.arg);
     }
 }
 
@@ -250,15 +263,121 @@ ht_err ht_method_all_wait(ht_node *node,
     }
     r.to.all = true;
     p = pending_of(node, &r.to, method);
-    err =
-        ht_ask_wait(node, &r.to, method->name, r.args.data, r.args.len, &reply);
+    p.on_answer = on_each;
+    p.data.arg = arg;
+    (void)!ht_ask_wait(node, &r.to, method->name, r.args.data, r.args.len,
+                       &reply);
     hti_packed_fini(&r.args);
-    if (err == HT_OK) {
-        deliver_each_reply(&p, &reply, (each_fn)on_each, arg);
-    }
-    hti_note_result(err, reply.reason, NULL);
+    err = deliver_each_reply(&p, &reply);
     ht_reply_fini(&reply);
     return err;
+}
+
+ht_err ht_method_all_async(ht_actor *self,
+                           const ht_dest *to,
+                           const ProtobufCMethodDescriptor *method,
+                           const void *request,
+                           ht_method_fn on_each,
+                           void *arg,
+                           ht_all_fn on_done,
+                           ht_call_id *ret_call)
+{
+    HTI_ENTER(self);
+    struct request r;
+    struct hti_pending p;
+    ht_err err = check_async(self, to, method, on_each, ret_call);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    p = pending_of(ht_actor_node(self), &r.to, method);
+    p.on_answer = on_each;
+    p.on_done = on_done;
+    p.data.arg = arg;
+    err = request_init(&r, p.node, to, method, request);
+    if (err != HT_OK) {
+        return err;
+    }
+    r.to.all = true;
+    return request_sent(
+        &r, hti_pending_begin(self, &p, &r.args, 0, on_gathered, ret_call));
+}
+
+/* ---- forwarding --------------------------------------------------------- */
+
+static bool may_be_erlang(ht_node *node, const ht_dest *to)
+{
+    for (size_t i = 0; to->refs != NULL && i < to->refs_count; i++) {
+        if (hti_rt_is_erlang(node, to->refs[i].node)) {
+            return true;
+        }
+    }
+    if (to->group != NULL) {
+        return hti_rt_group_has_erlang(node, to->scope, to->group);
+    }
+    return hti_rt_is_erlang(node, to->node != NULL
+                                      ? hti_rt_find_node(node, to->node)
+                                      : to->ref.node);
+}
+
+static void on_relayed(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const struct hti_pending *p = arg;
+    ProtobufCMessage *message = NULL;
+    ht_err err = hti_pending_decode(p, reply, NULL, &message);
+
+    (void)self;
+    if (err == HT_OK) {
+        hti_service_answer(message, p->data.arg);
+    } else {
+        ht_fail(p->data.arg, err, reply->reason);
+    }
+    hti_codec_release(message);
+}
+
+/* Forwards a call or cast.  If the caller or the target of a call uses Erlang
+ * terms, the reply has to come back here to be converted.  We then make a new
+ * call, under the caller's access restriction. */
+static ht_err forward(ht_actor *self,
+                      const struct request *r,
+                      const ProtobufCMethodDescriptor *method,
+                      void *token)
+{
+    const ht_call call = ht_service_call(token);
+    struct hti_pending p = pending_of(ht_actor_node(self), &r->to, method);
+    struct hti_origin origin;
+    ht_err err;
+
+    if (call.id == 0 || hti_rt_call_origin(self, call, &origin) != HT_OK ||
+        !(origin.term || may_be_erlang(p.node, &r->to))) {
+        return ht_forward(self, call, &r->to, method->name, r->args.data,
+                          r->args.len);
+    }
+    p.data.arg = token;
+    hti_restriction_add(hti_forward_restriction(self, call));
+    err = hti_pending_begin(self, &p, &r->args, 0, on_relayed, NULL);
+    hti_restriction_restore();
+    return err;
+}
+
+void ht_method_forward(const ht_dest *to,
+                       const ProtobufCMethodDescriptor *method,
+                       const void *request,
+                       void *call)
+{
+    ht_actor *self = hti_serving_actor();
+    HTI_ENTER(self);
+    struct request r;
+    ht_err err = self != NULL ? request_init_one(&r, ht_actor_node(self), to,
+                                                 method, request)
+                              : HT_EINVAL;
+
+    if (err == HT_OK) {
+        err = request_sent(&r, forward(self, &r, method, call));
+    }
+    if (err != HT_OK) {
+        ht_fail(call, err, ht_strerror(err));
+    }
 }
 
 /* ---- casts -------------------------------------------------------------- */

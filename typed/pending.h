@@ -26,6 +26,7 @@ struct hti_pending {
         ProtobufCClosure closure; /* a stub's callback, or NULL */
         ht_method_fn on_answer;   /* a typed function's callback */
     };
+    ht_all_fn on_done;   /* only for ht_method_all_async(); may be NULL */
     const char *variant; /* the method's name */
     const ProtobufCMessageDescriptor *output;
     ht_node *node;

@@ -16,9 +16,11 @@
  * therefore document the typed functions; do not call the ht_method_ functions
  * directly.  The available suffixes depend on what the method returns:
  *
- *   a message       wait, async, all_wait
- *   hardtack.None   cast, cast_wait
- *   a stream        open, next_wait, next_async
+ *   a message       wait, async, all_wait, all_async, forward
+ *   hardtack.None   cast, cast_wait, forward
+ *   a stream        open, next_wait, next_async, forward
+ *
+ * Hardtack's own services have them too, for example in hardtack/kv.pb-ht.h.
  *
  * Only functions whose names end in "wait" can block.  If ht_may_wait() is
  * false, they send nothing and return HT_EINVAL.  The rules at the top of
@@ -107,6 +109,33 @@ ht_method_all_wait(ht_node *node,
                    const void *request,
                    ht_method_fn on_each,
                    void *arg);
+/** Receives the result of an all_async function, after the last reply. */
+typedef void (*ht_all_fn)(ht_actor *self, ht_err err, void *arg);
+/**
+ * Like ht_method_all_wait(), but does not wait.  on_each and then on_done run
+ * later, in a single callback of self.  on_done gets the result that
+ * ht_method_all_wait() would have returned, and may be NULL.  Cancellation and
+ * ret_call work as in ht_method_async().
+ */
+HT_API HT_MUSTUSE ht_err
+ht_method_all_async(ht_actor *self,
+                    const ht_dest *to,
+                    const struct ProtobufCMethodDescriptor *method,
+                    const void *request,
+                    ht_method_fn on_each,
+                    void *arg,
+                    ht_all_fn on_done,
+                    ht_call_id *ret_call);
+/**
+ * Passes the call or cast that a service method has received on to another
+ * actor, like ht_forward().  Give the typed function the method's own `reply`
+ * and `call`.  Forwarding takes the place of a reply, so an error goes to the
+ * method's caller, as with ht_fail().  Does nothing if the call has ended.
+ */
+HT_API void ht_method_forward(const ht_dest *to,
+                              const struct ProtobufCMethodDescriptor *method,
+                              const void *request,
+                              void *call);
 
 /**
  * Sends a cast without waiting, like ht_cast_to().  Returns HT_EBUSY if there

@@ -553,6 +553,27 @@ TEST(test_a_call_to_all_gives_each_result_to_the_callback)
     CHECK(none.runs == 0);
 }
 
+static void on_done(ht_actor *self, ht_err err, void *arg)
+{
+    struct seen *seen = arg;
+
+    CHECK(self == me && seen->runs == 2);
+    seen->err = err;
+    seen->runs++;
+}
+
+TEST(test_an_asynchronous_call_to_all_ends_with_its_result)
+{
+    struct seen seen = {0};
+
+    desks[1].refusals = 1;
+    CHECK_OK(ht_attach(here, NULL, &me));
+    CHECK_OK(desk__desk__echo__all_async(me, &all, SLIP(5), on_each, &seen,
+                                         on_done, NULL));
+    RUN_UNTIL(me, seen.runs == 3);
+    CHECK(seen.sum == 5 && seen.errors == 1 && seen.err == HT_OK);
+}
+
 /* ---- streams ------------------------------------------------------------ */
 
 TEST(test_a_stream_is_read_in_both_ways_until_it_is_closed)
