@@ -13,7 +13,7 @@
 #include <semaphore.h>
 
 #include "bench/node.h"
-#include "bench/traffic.pb-c.h"
+#include "bench/traffic.pb-ht.h"
 
 #define ACTORS_MAX 64
 #define ITEMS      5
@@ -32,7 +32,6 @@ struct sender {
     uint64_t number; /* of this pass over the receivers */
     bool is_ending;  /* This pass asks the receivers for their receipts. */
     unsigned receipts;
-    ht_stub *stubs[ACTORS_MAX];
 };
 
 static struct {
@@ -108,19 +107,13 @@ static void serve(ht_node *node)
 
 /* ---- the senders -------------------------------------------------------- */
 
-static void on_placed(const Hardtack__None *result, void *ret_err)
-{
-    *(ht_err *)ret_err = result != NULL ? HT_OK : ht_stub_error(NULL);
-}
-
-static ht_err place_order(const struct sender *sender)
+static ht_err place_order(ht_node *node, const struct sender *sender)
 {
     static char article[] = "BISCUIT-042", customer[] = "purser@example.org",
                 remark[] = "Deliver it before we sail.";
     Traffic__Order order = TRAFFIC__ORDER__INIT;
     Traffic__Item item = TRAFFIC__ITEM__INIT;
     Traffic__Item *items[ITEMS] = {&item, &item, &item, &item, &item};
-    ht_err err = HT_OK;
 
     item.article = article;
     item.count = 12;
@@ -131,9 +124,8 @@ static ht_err place_order(const struct sender *sender)
     order.n_items = ITEMS;
     order.items = items;
     order.remark = remark;
-    traffic__shop__place(ht_stub_service(sender->stubs[sender->next]), &order,
-                         on_placed, &err);
-    return err;
+    return traffic__shop__place__cast(
+        node, &(ht_dest){.ref = run.to[sender->next]}, &order);
 }
 
 static ht_err send_one(ht_node *node, const struct sender *sender)
@@ -142,7 +134,7 @@ static ht_err send_one(ht_node *node, const struct sender *sender)
                               .number = sender->number};
 
     if (run.is_typed && !sender->is_ending) {
-        return place_order(sender);
+        return place_order(node, sender);
     }
     return ht_cast(node, run.to[sender->next],
                    sender->is_ending ? "Last" : "Data", &message,
@@ -185,9 +177,6 @@ static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
         return send_some(self, NULL);
     }
     if (++sender->receipts == run.receivers) {
-        for (unsigned i = 0; i < run.receivers; i++) {
-            ht_stub_free(sender->stubs[i]);
-        }
         sem_post(&run.finished);
     }
     return HT_OK;
@@ -200,11 +189,6 @@ static void start_sender(ht_node *node, struct sender *sender)
     ht_actor_spec spec = {.behavior = &behavior, .arg = sender};
     ht_ref ref;
 
-    for (unsigned i = 0; run.is_typed && i < run.receivers; i++) {
-        must(ht_stub_new(node, run.to[i], &traffic__shop__descriptor,
-                         &sender->stubs[i]),
-             "stub");
-    }
     must(ht_spawn(node, &spec, &ref), "spawn");
     must(ht_cast(node, ref, "Send", NULL, 0), "start");
 }

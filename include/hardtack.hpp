@@ -18,6 +18,7 @@
 #include <hardtack/entity.h>
 #include <hardtack/hardtack.pb-c.h>
 #include <hardtack/layer.h>
+#include <hardtack/method.h>
 
 #include <cstdio>
 #include <cstdlib>
@@ -974,10 +975,9 @@ struct dest : ht_dest {
 };
 
 /**
- * Owns an ht_stub.  You can pass it as the first argument of the client
- * functions that protoc generates, which is how an actor makes a call without
- * waiting.  The destination is copied.  A stub may be destroyed after its node
- * has been freed.
+ * A client of one service at one destination, which is copied.  A method is
+ * named by the client function that protobuf-c generates for it.  A stub may be
+ * destroyed after its node has been freed.
  */
 class stub
 {
@@ -985,60 +985,31 @@ class stub
     stub(ht_node *node,
          const dest &to,
          const ProtobufCServiceDescriptor &service)
-        : node_(node), many_(to.all)
+        : node_(node), service_(&service)
     {
-        ht_stub *made = nullptr;
+        ht_dest *made = nullptr;
 
-        check(ht_stub_new_dest(node, &to, &service, &made));
-        stub_.reset(made);
-    }
-
-    ht_stub *get() const noexcept
-    {
-        return stub_.get();
-    }
-    operator ProtobufCService *() const noexcept
-    {
-        return ht_stub_service(get());
+        check(ht_dest_copy(node, &to, &made));
+        to_.reset(made);
     }
 
     /**
-     * Calls a method and waits for the reply.  `method` is the method's
-     * generated client function.  You may use this outside actors, or in an
-     * actor with ht_actor_spec.waits set.  Anywhere else it sends nothing and
-     * throws HT_EINVAL.
+     * Calls a method and waits for the reply.  You may use this outside actors,
+     * or in an actor with ht_actor_spec.waits set.  Anywhere else it sends
+     * nothing and throws HT_EINVAL.
      */
     template <class In, class Out>
     message<Out> call(detail::client_function<In, Out> method, const In &in)
     {
-        struct result {
-            message<Out> out;
-            std::exception_ptr failure;
-        } got;
-        const auto keep = [](const Out *out, void *arg) noexcept {
-            auto *to = static_cast<result *>(arg);
-            const char *reason = "";
+        const auto &found = detail::method_in(*service_, method, in);
+        Out *out = nullptr;
+        const ht_err err =
+            std::is_same_v<Out, Hardtack__None>
+                ? ht_method_cast(node_, to_.get(), &found, &in)
+                : ht_method_wait(node_, to_.get(), &found, &in, &out);
 
-            try {
-                const ht_err err = ht_stub_error(&reason);
-
-                check(err, reason);
-                to->out = ht::copy(*out);
-            } catch (...) {
-                to->failure = std::current_exception();
-            }
-        };
-
-        if (!std::is_same_v<Out, Hardtack__None>) {
-            check(many_ ? HT_EINVAL : HT_OK, "call() takes only one answer");
-            check(ht_may_wait(node_) ? HT_OK : HT_EINVAL,
-                  "this actor or thread cannot wait for an answer");
-        }
-        method(*this, &in, keep, &got);
-        if (got.failure) {
-            std::rethrow_exception(got.failure);
-        }
-        return std::move(got.out);
+        check(err, ht_reason());
+        return message<Out>(out);
     }
     /** Sends a cast.  This does not wait, so it may be used from any actor. */
     template <class In>
@@ -1048,16 +1019,9 @@ class stub
     }
 
   private:
-    struct free_stub {
-        void operator()(ht_stub *stub) const noexcept
-        {
-            ht_stub_free(stub);
-        }
-    };
-
     ht_node *node_;
-    bool many_;
-    std::unique_ptr<ht_stub, free_stub> stub_;
+    const ProtobufCServiceDescriptor *service_;
+    std::unique_ptr<ht_dest, void (*)(ht_dest *)> to_{nullptr, ht_dest_free};
 };
 
 /** Owns a streaming call, whose reply is a sequence of messages.  The

@@ -91,7 +91,7 @@ static bool next_value(ht_reader *r, size_t min, ht_bytes *ret)
             ht_log_mistake(hti_rt_node_of_thread(), "ht_reader",
                            "the message has plain bytes, and no argument "
                            "block; read it with ht_msg_args(), or let its "
-                           "sender build it with ht_args or a service's stub");
+                           "sender build it with ht_args or a typed function");
         }
         set_error(r, HT_EARGS);
         return false;

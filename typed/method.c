@@ -4,7 +4,7 @@
  * function encodes the request, calls its untyped counterpart in call.h or
  * wait.h, and decodes the reply.
  *
- * Every code path records its result for ht_stub_error(), which is how the
+ * Every code path records its result for ht_reason(), which is how the
  * caller gets the reason for a failure. */
 #include <hardtack/method.h>
 
@@ -86,12 +86,12 @@ static inline ht_err request_init_one(struct request *r,
 }
 
 /* Frees a request after an attempt to send it, and records the result `err` for
- * ht_stub_error().  Used by the functions that do not wait for a reply.
+ * ht_reason().  Used by the functions that do not wait for a reply.
  * Returns `err`. */
 static inline ht_err request_sent(struct request *r, ht_err err)
 {
     hti_packed_fini(&r->args);
-    hti_note_result(err, "", NULL);
+    hti_note_reason("");
     return err;
 }
 
@@ -156,7 +156,7 @@ static ht_err deliver_each_reply(const struct hti_pending *p,
         ((each_fn)p->on_answer)(&one, err, message, p->data.arg);
         hti_codec_release(message);
     }
-    hti_note_result(gathered->err, gathered->reason, NULL);
+    hti_note_reason(gathered->reason);
     return gathered->err;
 }
 
@@ -469,7 +469,7 @@ ht_err ht_method_next_async(ht_actor *self,
     p.data.arg = arg;
     p.stream = stream;
     err = hti_pending_begin(self, &p, NULL, timeout_ms, on_reply, ret_call);
-    hti_note_result(err, "", NULL);
+    hti_note_reason("");
     return err;
 }
 

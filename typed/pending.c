@@ -3,33 +3,17 @@
  * service.  See pending.h. */
 #include "typed/pending.h"
 
-#include <hardtack/service.h>
-
 #include "base/os/error_message.h"
 
-/* The result of this thread's last request. */
-static _Thread_local ht_err last_err;
 static _Thread_local char *last_reason;
-static _Thread_local const ht_answer *last_answer;
 
-ht_err ht_stub_error(const char **ret_reason)
+const char *ht_reason(void)
 {
-    if (ret_reason != NULL) {
-        *ret_reason = hti_error_message(last_reason);
-    }
-    return last_err;
+    return hti_error_message(last_reason);
 }
 
-const ht_answer *ht_stub_answer(void)
+HTI_AFTER_WAIT void hti_note_reason(const char *reason)
 {
-    return last_answer;
-}
-
-HTI_AFTER_WAIT void
-hti_note_result(ht_err err, const char *reason, const ht_answer *answer)
-{
-    last_err = err;
-    last_answer = answer;
     hti_error_message_set(&last_reason, reason);
 }
 
@@ -40,7 +24,7 @@ HTI_RARE void hti_note_refusal(ht_err err,
 {
     (void)hti_failed_send_to_dest(err, to, variant);
     hti_failed_send_add_reason(hti_last_failed_send(), reason);
-    hti_note_result(err, reason, NULL);
+    hti_note_reason(reason);
 }
 
 /* Initializes this thread's failed-send record, which ht_explain() reads, for a
@@ -84,5 +68,5 @@ HTI_RARE void hti_pending_note_error(const struct hti_pending *p,
         hti_failed_send_add_reason(m, fault);
     }
     hti_failed_send_add_method(m, p->variant);
-    hti_note_result(err, reply->err == HT_OK ? fault : reply->reason, answer);
+    hti_note_reason(reply->err == HT_OK ? fault : reply->reason);
 }

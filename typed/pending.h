@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pending.h - code shared by the two kinds of protobuf service client: the
- * typed functions (method.c) and the stubs (service_stub.c).  It starts
- * asynchronous calls, decodes replies, and records each thread's last result
- * for ht_stub_error().
+/* pending.h - starts the asynchronous calls of the typed functions (method.c),
+ * decodes their replies, and records why they have failed.
  *
  * These functions may be called from any thread. */
 #ifndef HTI_TYPED_PENDING_H
@@ -22,10 +20,7 @@ struct hti_pending {
     /* Holds the program's callback argument.  This member must come first,
      * because the runtime casts the heap copy to struct hti_wrapped_arg. */
     struct hti_wrapped_arg data;
-    union {
-        ProtobufCClosure closure; /* a stub's callback, or NULL */
-        ht_method_fn on_answer;   /* a typed function's callback */
-    };
+    ht_method_fn on_answer;
     ht_all_fn on_done;   /* only for ht_method_all_async(); may be NULL */
     const char *variant; /* the method's name */
     const ProtobufCMessageDescriptor *output;
@@ -33,26 +28,24 @@ struct hti_pending {
     /* The destination, borrowed from the caller.  It is NULL in the heap copy,
      * which is how hti_pending_note_error() recognizes an asynchronous call. */
     const ht_dest *to;
-    bool all;         /* the call gathers replies from multiple actors */
     ht_stream stream; /* the stream being read, or zero if there is none */
 };
 
-/* Sets the values that ht_stub_error() and ht_stub_answer() return on this
- * thread.  `reason` is copied, and `answer` may be NULL. */
-void hti_note_result(ht_err err, const char *reason, const ht_answer *answer);
-/* Records why a request was not sent, for ht_stub_error() and ht_explain(). */
+/* Sets the text that ht_reason() returns on this thread.  It is copied. */
+void hti_note_reason(const char *reason);
+/* Records why a request was not sent, for ht_reason() and ht_explain(). */
 void hti_note_refusal(ht_err err,
                       const ht_dest *to,
                       const char *variant,
                       const char *reason);
 /* Records that a call failed or that its reply could not be decoded, for
- * ht_stub_error() and ht_explain(). */
+ * ht_reason() and ht_explain(). */
 void hti_pending_note_error(const struct hti_pending *p,
                             ht_err err,
                             const ht_reply *reply,
                             const ht_answer *answer);
 
-/* Decodes a reply into *message, and records the result for ht_stub_error().
+/* Decodes a reply into *message, and records the result for ht_reason().
  * *message must be NULL on entry, and remains NULL on error.  For a call to
  * multiple actors, `answer` identifies the one that replied; otherwise it is
  * NULL. */
@@ -68,7 +61,7 @@ static inline ht_err hti_pending_decode(const struct hti_pending *p,
         err = hti_unpack_reply(p->node, p->output, bytes, message);
     }
     if (HTI_MOSTLY(err == HT_OK)) {
-        hti_note_result(err, reply->reason, answer);
+        hti_note_reason(reply->reason);
     } else {
         hti_pending_note_error(p, err, reply, answer);
     }
@@ -90,9 +83,7 @@ static inline ht_err hti_pending_begin(ht_actor *self,
     ht_call_id call = {0};
     ht_err err;
 
-    if (ht_actor_node(self) != p->node) {
-        err = hti_failed_send_to_ref(HT_EINVAL, (ht_ref){0}, p->variant);
-    } else if (kept == NULL) {
+    if (kept == NULL) {
         err = hti_failed_send_to_ref(HT_ENOMEM, (ht_ref){0}, p->variant);
     } else {
         *kept = *p;

@@ -24,14 +24,5 @@ hti_broadcast(ht_node *node, struct hti_view view, ht_ref *to, size_t count);
 /* Returns the number of leading refs that are on the same node as the first.
  * `count` must not be 0. */
 size_t hti_refs_on_first_node(const ht_ref *refs, size_t count);
-/* Works like ht_group_cast() for a view.  Set `hides_count` if the sender will
- * only learn whether some member accepted the cast.  The members that refuse it
- * are then logged, unless all of them do.  For a publication they are logged in
- * any case. */
-size_t hti_group_cast(ht_node *node,
-                      const char *scope,
-                      const char *group,
-                      const struct hti_view *view,
-                      bool hides_count);
 
 #endif /* HTI_ACTOR_SEND_BROADCAST_H */

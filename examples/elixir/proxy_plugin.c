@@ -6,6 +6,7 @@
  * "calculators" group contains a ractor actor, a proxy actor named "rust" is
  * also a member, and forwards calls to that actor.  The proxy's service
  * converts between Elixir terms and the protobuf messages that Rust uses. */
+#include <hardtack/method.h>
 #include <hardtack/plugin.h>
 
 #include <stdlib.h>
@@ -40,22 +41,18 @@ static ht_ref find_rust(ht_node *node)
 }
 
 /* Joins or leaves the group, depending on whether it currently has a Rust
- * member.  The actor's state is a stub for calling that member, or NULL. */
+ * member.  The actor's state is the address of that member. */
 static ht_err on_change(ht_actor *self, const ht_event *event)
 {
     ht_node *node = ht_actor_node(self);
-    ht_ref rust = find_rust(node);
-    ht_stub *stub = NULL;
-    ht_err err = HT_OK;
+    ht_ref *rust = ht_state(self);
 
     (void)event;
-    if (ht_ref_is_none(rust))
-        (void)ht_group_leave(node, NULL, GROUP, ht_self(self));
-    else
-        err = ht_stub_new(node, rust, &calc__calculator__descriptor, &stub);
-    ht_stub_free(ht_state(self));
-    ht_set_state(self, stub);
-    return stub != NULL ? ht_group_join(node, NULL, GROUP, ht_self(self)) : err;
+    *rust = find_rust(node);
+    if (!ht_ref_is_none(*rust))
+        return ht_group_join(node, NULL, GROUP, ht_self(self));
+    (void)ht_group_leave(node, NULL, GROUP, ht_self(self));
+    return HT_OK;
 }
 
 static void pass_on(ProtobufCService *service,
@@ -64,14 +61,14 @@ static void pass_on(ProtobufCService *service,
                     ProtobufCClosure answer,
                     void *call)
 {
-    ht_stub *stub = ht_state(ht_current());
+    const ht_dest rust = {.ref = *(ht_ref *)ht_state(ht_current())};
 
-    if (stub == NULL) {
+    (void)answer;
+    if (ht_ref_is_none(rust.ref))
         ht_fail(call, HT_EFAILED, "no Rust node is connected");
-        return;
-    }
-    service = ht_stub_service(stub);
-    service->invoke(service, method, request, answer, call);
+    else
+        ht_method_forward(&rust, &service->descriptor->methods[method], request,
+                          call);
 }
 
 static ht_err init(ht_actor *self, void *arg)
@@ -82,12 +79,6 @@ static ht_err init(ht_actor *self, void *arg)
     return err ? err : on_change(self, NULL);
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
-{
-    (void)why;
-    ht_stub_free(ht_state(self));
-}
-
 static ht_err start(ht_node *node, const char *args)
 {
     static const ProtobufCService service = {&calc__calculator__descriptor,
@@ -95,9 +86,10 @@ static ht_err start(ht_node *node, const char *args)
     static const ht_behavior proxy = {.init = init,
                                       .handle = ht_serve,
                                       .on_event = on_change,
-                                      .terminate = terminate,
                                       .service = &service};
-    const ht_actor_spec spec = {.name = "rust", .behavior = &proxy};
+    static ht_ref rust;
+    const ht_actor_spec spec = {
+        .name = "rust", .behavior = &proxy, .arg = &rust};
 
     (void)args;
     return ht_spawn(node, &spec, NULL);

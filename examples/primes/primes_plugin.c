@@ -135,16 +135,26 @@ static void worker_end(ht_actor *self, const ht_exit *why)
 
 /* ---- the front end ------------------------------------------------------- */
 
-/* Forwards a List call to a worker.  Passing a call's own closure to a stub is
- * all it takes to forward that call. */
+/* Returns the front end's destination.  Lost calls are retried, since counting
+ * twice does no harm.  The actor's state is a circuit breaker. */
+static ht_dest to_workers(void)
+{
+    return (ht_dest){.group = WORKERS,
+                     .tries = 3,
+                     .retry = HT_RETRY_LOST,
+                     .breaker = ht_state(ht_current())};
+}
+
+/* Forwards a List call to a worker. */
 static void front__list(Primes__Primes_Service *service,
                         const Primes__Range *in,
                         Primes__Number_Closure reply,
                         void *call)
 {
+    const ht_dest to = to_workers();
+
     (void)service;
-    primes__primes__list(ht_stub_service(ht_state(ht_current())), in, reply,
-                         call);
+    primes__primes__list__forward(&to, in, reply, call);
 }
 
 /* Forwards a Count call, using the range as the routing key.  A repeated
@@ -154,12 +164,13 @@ static void front__count(Primes__Primes_Service *service,
                          Primes__Number_Closure reply,
                          void *call)
 {
-    ht_stub *stub = ht_state(ht_current());
+    ht_dest to = to_workers();
     char key[32];
 
     (void)service;
     snprintf(key, sizeof(key), "%u-%u", in->from, in->below);
-    primes__primes__count(ht_stub_key(stub, key, strlen(key)), in, reply, call);
+    to.route = (ht_route){.by = HT_BY_KEY, .key = key, .key_len = strlen(key)};
+    primes__primes__count__forward(&to, in, reply, call);
 }
 
 struct sum {
@@ -200,27 +211,20 @@ static void front__tested(Primes__Primes_Service *service,
     reply(err ? NULL : &out, call);
 }
 
-/* Creates the stub through which the front end calls the workers.  Lost calls
- * are retried, since counting twice does no harm. */
 static ht_err front_init(ht_actor *self, void *arg)
 {
-    ht_dest to = {.group = WORKERS, .tries = 3, .retry = HT_RETRY_LOST};
-    ht_stub *stub = NULL;
-    ht_err err = ht_breaker_new(5, 1000, &to.breaker);
+    ht_breaker *breaker = NULL;
+    ht_err err = ht_breaker_new(5, 1000, &breaker);
 
     (void)arg;
-    if (!err)
-        err = ht_stub_new_dest(ht_actor_node(self), &to,
-                               &primes__primes__descriptor, &stub);
-    ht_breaker_free(to.breaker);
-    ht_set_state(self, stub);
+    ht_set_state(self, breaker);
     return err;
 }
 
 static void front_end(ht_actor *self, const ht_exit *why)
 {
     (void)why;
-    ht_stub_free(ht_state(self));
+    ht_breaker_free(ht_state(self));
 }
 
 static ht_err primes_start(ht_node *node, const char *args)

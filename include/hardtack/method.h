@@ -34,7 +34,7 @@
  * Each function can return the same errors as the untyped function that it is
  * based on.  If a reply cannot be decoded, the error is HT_EARGS (or HT_ENOMEM
  * if out of memory), even though the call was executed.  Immediately after a
- * failure, you can call ht_explain() for a description, or ht_stub_error() for
+ * failure, you can call ht_explain() for a description, or ht_reason() for
  * the reason given by the receiver. */
 #ifndef HARDTACK_METHOD_H
 #define HARDTACK_METHOD_H
@@ -195,6 +195,14 @@ ht_method_next_async(ht_actor *self,
                      ht_method_fn on_answer,
                      void *arg,
                      ht_call_id *ret_call);
+
+/**
+ * Returns the text that the receiver passed to ht_fail(), or "" if there is
+ * none.  Call it immediately after a typed function has failed, or at the start
+ * of the callback that gets the error.  The string is valid until this thread
+ * next uses a typed function, receives a reply or waits.
+ */
+HT_API const char *ht_reason(void);
 
 #ifdef __cplusplus
 }

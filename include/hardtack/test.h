@@ -347,7 +347,7 @@ ht_probe_expect(ht_probe *probe, const char *variant, uint32_t within_ms);
 
 /**
  * Runs fn as a callback of the probe's actor, and returns its result.  Use this
- * to call service stubs and other functions that must be called from an actor.
+ * to call functions that must be called from an actor.
  * No simulated time passes, unless the probe's node is paused and fn has to
  * wait for it to resume.  Returns HT_ENOPROC if the probe has ended.
  */

@@ -177,29 +177,17 @@ TEST(test_a_forward_far_above_the_limit_warns)
 
 /* ---- groups ------------------------------------------------------------- */
 
-/* Sends what a stub sends for a method without a reply. */
-static ht_err cast_as_stub(void)
+static ht_err broadcast(void)
 {
-    return hti_dest_cast(node, &(ht_dest){.group = "readers", .all = true},
-                         "Tell", (ht_bytes){0});
-}
-
-TEST(test_a_stub_that_skips_full_members_warns)
-{
-    spawn_full_target(HT_REFUSE);
-    (void)spawn_stuck(NULL, 1, HT_REFUSE);
-    (void)spawn_stuck(NULL, 10, HT_REFUSE);
-    CHECK_OK(cast_as_stub());
-    transcript_expect(1, WARN, "method=\"Tell\" casts=1 actor=\"readers\"");
-    CHECK_OK(cast_as_stub());
-    transcript_expect(1, WARN, "casts=2");
+    return ht_cast_to(node, &(ht_dest){.group = "readers", .all = true}, "Tell",
+                      NULL, 0);
 }
 
 TEST(test_a_sender_that_learns_of_the_refusal_gets_no_line)
 {
     spawn_full_target(HT_REFUSE);
     CHECK_ERR(ht_cast(node, target, "Tell", NULL, 0), HT_EBUSY);
-    CHECK_ERR(cast_as_stub(), HT_ENOPROC);
+    CHECK_ERR(broadcast(), HT_EBUSY);
     (void)spawn_stuck(NULL, 10, HT_REFUSE);
     assert_int_equal(ht_group_cast(node, NULL, "readers", "Tell", NULL, 0), 1);
     transcript_expect(0, "HT-CAST-LOST", "");
@@ -216,7 +204,7 @@ static void check_chosen_drops(ht_mailbox_full full)
 {
     spawn_full_target(full);
     CHECK_OK(ht_cast(node, target, "Tell", NULL, 0));
-    CHECK_OK(cast_as_stub());
+    CHECK_OK(broadcast());
     (void)ht_group_cast(node, NULL, "readers", "HtDeliver", NULL, 0);
     spawn_with_init(remind);
     host_advance(&host, 20);

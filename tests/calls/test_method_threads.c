@@ -224,7 +224,7 @@ static ht_err succeed_and_fail(ht_actor *self, void *arg)
     CHECK_ERR(desk__desk__echo__wait(here, &first, SLIP(-1), &answer),
               HT_EFAILED);
     CHECK(answer == NULL);
-    CHECK_ERR(ht_stub_error(&reason), HT_EFAILED);
+    reason = ht_reason();
     assert_string_equal(reason, "out of biscuits");
     CHECK_EXPLAINS(HT_EFAILED, "out of biscuits");
     CHECK_EXPLAINS(HT_EFAILED, "Echo");
@@ -364,11 +364,9 @@ TEST(test_a_function_that_fails_runs_no_callback_and_gives_no_id)
     CHECK_ERR(desk__desk__echo__async(NULL, &first, SLIP(1), on_answer, &never,
                                       &ids[1]),
               HT_EINVAL);
-    CHECK_ERR(ht_stub_error(NULL), HT_EINVAL);
     CHECK_ERR(desk__desk__count__next_async(me, closed, 0, on_answer, &never,
                                             &ids[2]),
               HT_ENOPROC);
-    CHECK_ERR(ht_stub_error(NULL), HT_ENOPROC);
     CHECK(ids[0].id == 0 && ids[1].id == 0 && ids[2].id == 0);
 
     CHECK_OK(
@@ -543,7 +541,6 @@ TEST(test_a_call_to_all_gives_each_result_to_the_callback)
         desk__desk__echo__all_wait(here, &group, SLIP(5), on_each, &mixed));
     CHECK(mixed.runs == 2 && mixed.sum == 5 && mixed.err == HT_EOVERLOAD);
     CHECK(strstr(mixed.explained, "come back later"));
-    CHECK(ht_stub_answer() == NULL);
 
     CHECK_OK(
         desk__desk__echo__all_wait(here, &all, SLIP(-1), on_each, &failed));
@@ -597,47 +594,6 @@ TEST(test_a_stream_is_read_in_both_ways_until_it_is_closed)
               HT_ECLOSED);
     CHECK(item == NULL);
     ht_stream_close(here, stream.base);
-}
-
-/* ---- stubs keep their own rules ----------------------------------------- */
-
-static void on_stub_failure(const Desk__Slip *answer, void *seen)
-{
-    on_answer(NULL, ht_stub_error(NULL), answer, seen);
-}
-
-static ht_err fail_by_stub(ht_actor *self, void *arg)
-{
-    struct seen *seen = arg;
-    ht_stub *stub;
-
-    CHECK_OK(ht_stub_new_dest(here, &first, &desk__desk__descriptor, &stub));
-    desk__desk__echo(ht_stub_service(stub), SLIP(-1), on_stub_failure, seen);
-    assert_int_equal(seen->runs, self == NULL);
-    ht_stub_free(stub);
-    return HT_OK;
-}
-
-TEST(test_a_stub_waits_in_a_thread_but_not_in_a_plain_actor)
-{
-    struct seen in_thread = {0}, in_actor = {0};
-
-    CHECK_OK(fail_by_stub(NULL, &in_thread));
-    (void)spawn_plain(fail_by_stub, &in_actor);
-    WAIT_FOR(in_actor.runs == 1);
-    CHECK(in_thread.err == HT_EFAILED && in_actor.err == HT_EFAILED);
-}
-
-TEST(test_a_stub_casts_to_all_and_skips_a_full_member)
-{
-    ht_stub *stub;
-
-    attach_full_desk();
-    CHECK_OK(ht_stub_new_dest(here, &all, &desk__desk__descriptor, &stub));
-    desk__desk__note(ht_stub_service(stub), SLIP(1), NULL, NULL);
-    CHECK_OK(ht_stub_error(NULL));
-    WAIT_FOR(desks[0].notes == 1 && desks[1].notes == 1);
-    ht_stub_free(stub);
 }
 
 CHECK_MAIN(setup, shop_teardown)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Typed stubs on real threads: the same calls from ordinary threads, from
+/* Typed calls on real threads: the same calls from ordinary threads, from
  * callbacks and from actors that wait, while others are cancelled. */
-#include "numbers.pb-c.h"
+#include "numbers.pb-ht.h"
 #include "tests/actor/threads.h"
 
 enum { MEMBERS = 3, ROUNDS = 12, ITEMS = 40, CALLS = 5 };
@@ -37,76 +37,143 @@ static void serve_up_to(Test__Numbers_Service *service,
     reply(&out, call);
 }
 
-struct expected {
-    uint64_t messages, seen;
-    ht_err end; /* HT_OK: one answer; HT_ENOPROC: the reader closes it */
-    ht_stream stream;
-};
-
-static void on_count(const Test__Count *count, void *arg)
+static void
+on_one(ht_actor *self, ht_err err, const Test__Count *count, void *fails)
 {
-    struct expected *e = arg;
-    const ht_answer *answer = ht_stub_answer();
+    (void)self;
+    CHECK_ERR(err, fails != NULL ? HT_EFAILED : HT_OK);
+    CHECK((count == NULL) == (fails != NULL));
+    finished++;
+}
 
-    e->seen += count != NULL;
-    if (count == NULL || e->end == HT_OK) {
-        CHECK_ERR(ht_stub_error(NULL), e->end);
-        CHECK(e->seen == e->messages && answer == NULL);
-        free(e);
-        finished++;
+static void call_one(const ht_dest *to, uint64_t value)
+{
+    Test__Count in = TEST__COUNT__INIT, *out;
+    void *fails = value == 0 ? &finished : NULL;
+    ht_err err;
+
+    in.value = value;
+    if (!ht_may_wait(node)) {
+        CHECK_OK(test__numbers__who__async(ht_current(), to, &in, on_one, fails,
+                                           NULL));
         return;
     }
-    CHECK(count->value == (answer != NULL ? answer->ref.pid : e->seen));
-    if (e->end == HT_ENOPROC && e->seen == e->messages) {
-        ht_stream_close(node, e->stream);
+    err = test__numbers__who__wait(node, to, &in, &out);
+    on_one(NULL, err, out, fails);
+    ht_message_free(out);
+}
+
+static void
+on_each(const ht_answer *from, ht_err err, const Test__Count *count, void *seen)
+{
+    CHECK_OK(err);
+    CHECK(count->value == from->ref.pid);
+    ++*(unsigned *)seen;
+}
+
+static void on_all(ht_actor *self, ht_err err, void *seen)
+{
+    (void)self;
+    CHECK_OK(err);
+    CHECK(*(unsigned *)seen == MEMBERS);
+    free(seen);
+    finished++;
+}
+
+static void call_all(const ht_dest *to)
+{
+    Test__Count in = TEST__COUNT__INIT;
+    unsigned *seen = calloc(1, sizeof(*seen));
+
+    in.value = ITEMS;
+    if (ht_may_wait(node)) {
+        on_all(NULL, test__numbers__who__all_wait(node, to, &in, on_each, seen),
+               seen);
+    } else {
+        CHECK_OK(test__numbers__who__all_async(ht_current(), to, &in, on_each,
+                                               seen, on_all, NULL));
     }
 }
 
-static struct expected *expect(uint64_t messages, ht_err end)
-{
-    struct expected *e = malloc(sizeof(*e));
+struct reader {
+    test__numbers__up_to__stream stream;
+    uint64_t seen, limit; /* it closes the stream after `limit` items */
+};
 
-    *e = (struct expected){.messages = messages, .end = end};
-    return e;
+/* Returns whether the reader wants another item, and frees it otherwise. */
+static bool take_item(struct reader *r, ht_err err, const Test__Count *count)
+{
+    if (err != HT_OK) {
+        CHECK_ERR(err, HT_ECLOSED);
+        CHECK(r->seen == ITEMS);
+    } else {
+        CHECK(count->value == ++r->seen);
+        if (r->seen < r->limit) {
+            return true;
+        }
+    }
+    ht_stream_close(node, r->stream.base);
+    free(r);
+    finished++;
+    return false;
 }
 
-static ht_stub *stub_of(ht_dest to)
+static void
+on_item(ht_actor *self, ht_err err, const Test__Count *count, void *arg)
 {
-    ht_stub *stub;
+    struct reader *r = arg;
 
-    to.group = "g";
-    to.timeout_ms = HT_INFINITE;
-    CHECK_OK(ht_stub_new_dest(node, &to, &test__numbers__descriptor, &stub));
-    return stub;
+    if (take_item(r, err, count)) {
+        CHECK_OK(test__numbers__up_to__next_async(self, r->stream, HT_INFINITE,
+                                                  on_item, r, NULL));
+    }
+}
+
+static void read_stream(const ht_dest *to, uint64_t limit)
+{
+    struct reader *r = calloc(1, sizeof(*r));
+    Test__Count in = TEST__COUNT__INIT;
+
+    in.value = ITEMS;
+    r->limit = limit;
+    CHECK_OK(test__numbers__up_to__open(node, to, &in, &r->stream));
+    if (!ht_may_wait(node)) {
+        CHECK_OK(test__numbers__up_to__next_async(
+            ht_current(), r->stream, HT_INFINITE, on_item, r, NULL));
+        return;
+    }
+    for (bool wants_more = true; wants_more;) {
+        Test__Count *count;
+        ht_err err = test__numbers__up_to__next_wait(node, r->stream,
+                                                     HT_INFINITE, &count);
+
+        wants_more = take_item(r, err, count);
+        ht_message_free(count);
+    }
 }
 
 static void *make_calls(void *arg)
 {
-    ht_stub *one = stub_of((ht_dest){.tries = 2,
-                                     .retry = HT_RETRY_FAILED,
-                                     .pause_ms = 1,
-                                     .window = 4,
-                                     .breaker = breaker});
-    ht_stub *all = stub_of((ht_dest){.all = true});
-    Test__Count in = TEST__COUNT__INIT;
+    const ht_dest all = {.group = "g", .timeout_ms = HT_INFINITE};
+    const ht_dest one = {.group = "g",
+                         .timeout_ms = HT_INFINITE,
+                         .tries = 2,
+                         .retry = HT_RETRY_FAILED,
+                         .pause_ms = 1,
+                         .window = 4,
+                         .breaker = breaker};
 
     for (unsigned i = 0; i < ROUNDS; i++) {
-        struct expected *e = expect(i + 1, HT_ENOPROC);
+        ht_dest by_key = one;
 
-        in.value = 0;
-        test__numbers__who(ht_stub_service(one), &in, on_count,
-                           expect(0, HT_EFAILED));
-        in.value = ITEMS;
-        test__numbers__who(ht_stub_service(all), &in, on_count,
-                           expect(MEMBERS, HT_ECLOSED));
-        test__numbers__up_to(ht_stub_stream(one, NULL), &in, on_count,
-                             expect(ITEMS, HT_ECLOSED));
-        test__numbers__up_to(ht_stub_stream(one, &e->stream), &in, on_count, e);
-        test__numbers__who(ht_stub_key(one, &i, sizeof(i)), &in, on_count,
-                           expect(1, HT_OK));
+        by_key.route =
+            (ht_route){.by = HT_BY_KEY, .key = &i, .key_len = sizeof(i)};
+        call_one(&one, 0);
+        call_all(&all);
+        read_stream(&one, UINT64_MAX);
+        read_stream(&one, i + 1);
+        call_one(&by_key, ITEMS);
     }
-    ht_stub_free(one);
-    ht_stub_free(all);
     return arg;
 }
 
@@ -151,14 +218,8 @@ TEST(test_three_kinds_of_callers)
     ht_breaker_free(breaker);
 }
 
-static void keep_value(const Test__Count *count, void *value)
-{
-    *(uint64_t *)value = count->value;
-}
-
 TEST(test_key_chooses_the_member)
 {
-    ht_stub *stub = stub_of((ht_dest){0});
     Test__Count in = TEST__COUNT__INIT;
 
     start_members();
@@ -166,15 +227,16 @@ TEST(test_key_chooses_the_member)
     for (unsigned key = 0; key < 20; key++) {
         const ht_route route = {
             .by = HT_BY_KEY, .key = &key, .key_len = sizeof(key)};
-        uint64_t pid = 0;
+        const ht_dest to = {
+            .group = "g", .route = route, .timeout_ms = HT_INFINITE};
+        Test__Count *who;
         ht_ref ref;
 
         CHECK_OK(ht_group_route(node, NULL, "g", &route, &ref));
-        test__numbers__who(ht_stub_key(stub, &key, sizeof(key)), &in,
-                           keep_value, &pid);
-        CHECK(pid == ref.pid);
+        CHECK_OK(test__numbers__who__wait(node, &to, &in, &who));
+        CHECK(who->value == ref.pid);
+        ht_message_free(who);
     }
-    ht_stub_free(stub);
 }
 
 CHECK_MAIN(setup, teardown)

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/cross/messages.pb-c.h"
+#include "tests/cross/messages.pb-ht.h"
 
 #define SIGNALS_MAX 2048  /* in one trial */
 #define PATIENCE_MS 30000 /* only a failure takes so long */

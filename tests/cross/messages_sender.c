@@ -327,26 +327,27 @@ static ht_ref ref_of(ProtobufCBinaryData bytes)
     return ref;
 }
 
-static void on_opened(const Messages__Opened *opened, void *arg)
+static void open_receiver(const ht_dest *receivers)
 {
-    const char *reason;
+    Messages__Opened *opened;
 
-    (void)arg;
-    if (opened == NULL) {
-        (void)is_ok("Open", ht_stub_error(&reason));
+    if (!is_ok("Open", messages__receivers__open__wait(trial.node, receivers,
+                                                       trial.plan, &opened))) {
         return;
     }
     trial.receiver.ref = ref_of(opened->receiver);
     trial.bystander = ref_of(opened->bystander);
+    ht_message_free(opened);
 }
 
-static void on_closed(const Messages__Record *record, void *arg)
+static void close_receiver(const ht_dest *receivers,
+                           const Messages__Due *due,
+                           Messages__Outcome *outcome)
 {
-    Messages__Outcome *outcome = arg;
-    const char *reason;
+    Messages__Record *record;
 
-    if (record == NULL) {
-        (void)is_ok("Close", ht_stub_error(&reason));
+    if (!is_ok("Close", messages__receivers__close__wait(trial.node, receivers,
+                                                         due, &record))) {
         return;
     }
     outcome->n_handled = record->n_handled;
@@ -354,14 +355,15 @@ static void on_closed(const Messages__Record *record, void *arg)
     if (record->incomplete) {
         (void)fault("this has not happened", "all that is due arrives");
     }
+    ht_message_free(record);
 }
 
-static void conduct(ProtobufCService *receivers, Messages__Outcome *outcome)
+static void conduct(const ht_dest *receivers, Messages__Outcome *outcome)
 {
     static struct numbers numbers;
     Messages__Due due = MESSAGES__DUE__INIT;
 
-    messages__receivers__open(receivers, trial.plan, on_opened, NULL);
+    open_receiver(receivers);
     if (ht_ref_is_none(trial.receiver.ref) ||
         !await_that("the receiver is ready", is_prepared) || !begin() ||
         !await_that("each call ends", have_calls_ended)) {
@@ -370,7 +372,7 @@ static void conduct(ProtobufCService *receivers, Messages__Outcome *outcome)
     LOCKED(&lock, due.end = list_due(&numbers));
     due.n_numbers = numbers.count;
     due.numbers = numbers.at;
-    messages__receivers__close(receivers, &due, on_closed, outcome);
+    close_receiver(receivers, &due, outcome);
     if (due.end) {
         (void)await_that("each link and monitor fires", has_news);
     }
@@ -391,7 +393,7 @@ static void report(struct outcome *outcome)
     m->fault = memcpy(outcome->fault, trial.fault, sizeof(trial.fault));
 }
 
-static void run_trial(ProtobufCService *receivers, struct outcome *outcome)
+static void run_trial(const ht_dest *receivers, struct outcome *outcome)
 {
     messages__outcome__init(&outcome->message);
     if (spawn_both()) {
@@ -412,19 +414,17 @@ static void senders_run(Messages__Senders_Service *service,
 {
     Messages__Outcomes all = MESSAGES__OUTCOMES__INIT;
     struct outcome *outcomes = calloc(plan->n_trials, sizeof(*outcomes));
-    ht_stub *stub;
+    const ht_dest receivers = {
+        .node = plan->node, .name = "receivers", .timeout_ms = HT_INFINITE};
 
     (void)service;
     all.outcomes = calloc(plan->n_trials, sizeof(void *));
-    if (outcomes == NULL || all.outcomes == NULL ||
-        ht_stub_new_name(ht_actor_node(ht_current()), plan->node, "receivers",
-                         &messages__receivers__descriptor, &stub) != HT_OK) {
+    if (outcomes == NULL || all.outcomes == NULL) {
         abort();
     }
-    ht_stub_set_timeout(stub, HT_INFINITE);
     for (size_t i = 0; i < plan->n_trials; i++) {
         prepare(plan->trials[i], plan->node);
-        run_trial(ht_stub_service(stub), &outcomes[i]);
+        run_trial(&receivers, &outcomes[i]);
         all.outcomes[all.n_outcomes++] = &outcomes[i].message;
         if (outcomes[i].fault[0] != '\0') {
             break;
@@ -439,7 +439,6 @@ static void senders_run(Messages__Senders_Service *service,
     }
     free(all.outcomes);
     free(outcomes);
-    ht_stub_free(stub);
 }
 
 ht_err senders_start(ht_node *node, void (*outside)(void (*work)(void)))

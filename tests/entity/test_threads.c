@@ -4,7 +4,7 @@
 #include <hardtack/entity.h>
 #include <sched.h>
 
-#include "tests/entity/diary.pb-c.h"
+#include "tests/entity/diary.pb-ht.h"
 #include "tests/kv/cluster.h"
 
 #define CALLERS 4
@@ -33,28 +33,26 @@ static const ht_entity_type type = {
 
 static struct caller {
     pthread_t thread;
-    ht_stub *stub;
+    ht_node *node;
+    char name[32];
     _Atomic uint32_t count, wrong;
     _Atomic bool stop;
 } callers[CALLERS];
 
-static void on_page(const Diary__Page *page, void *arg)
-{
-    struct caller *caller = arg;
-    uint32_t count = ++caller->count;
-
-    caller->wrong += page == NULL || page->count != count;
-}
-
 static void *count_up(void *arg)
 {
     struct caller *caller = arg;
+    const ht_dest to = {.name = caller->name, .timeout_ms = PATIENCE_MS};
     Diary__Deed deed = DIARY__DEED__INIT;
 
     deed.entry = 1;
     while (!caller->stop) {
-        diary__diary__act(ht_stub_service(caller->stub), &deed, on_page,
-                          caller);
+        Diary__Page *page;
+        ht_err err = diary__diary__act__wait(caller->node, &to, &deed, &page);
+        uint32_t count = ++caller->count;
+
+        caller->wrong += err != HT_OK || page->count != count;
+        ht_message_free(page);
     }
     return NULL;
 }
@@ -62,13 +60,9 @@ static void *count_up(void *arg)
 static void callers_start(ht_node *node)
 {
     for (int i = 0; i < CALLERS; i++) {
-        char name[32];
-
-        (void)snprintf(name, sizeof(name), "counter/%d", i);
-        callers[i] = (struct caller){0};
-        CHECK_OK(ht_stub_new_name(node, NULL, name, &diary__diary__descriptor,
-                                  &callers[i].stub));
-        ht_stub_set_timeout(callers[i].stub, PATIENCE_MS);
+        callers[i] = (struct caller){.node = node};
+        (void)snprintf(callers[i].name, sizeof(callers[i].name), "counter/%d",
+                       i);
         CHECK(pthread_create(&callers[i].thread, NULL, count_up, &callers[i]) ==
               0);
     }
@@ -88,7 +82,6 @@ static void callers_stop(void)
     for (int i = 0; i < CALLERS; i++) {
         callers[i].stop = true;
         CHECK(pthread_join(callers[i].thread, NULL) == 0);
-        ht_stub_free(callers[i].stub);
         CHECK(callers[i].wrong == 0);
     }
 }

@@ -5,7 +5,7 @@
 #include <hardtack/kv.h>
 #include <hardtack/test.h>
 
-#include "tests/entity/diary.pb-c.h"
+#include "tests/entity/diary.pb-ht.h"
 #include "tests/lib/check.h"
 #include "tests/sim/sim_faults.h"
 
@@ -15,22 +15,16 @@
 
 /* ---- an entity that waits between a change and its answer --------------- */
 
-static void copy_count(const Diary__Page *page, void *count)
-{
-    *(uint32_t *)count = page != NULL ? page->count : 0;
-}
-
 static ht_err
 act(ht_node *node, const char *name, const Diary__Deed *deed, uint32_t *count)
 {
-    ht_stub *stub;
+    const ht_dest to = {.name = name, .timeout_ms = 600000};
+    Diary__Page *page;
+    ht_err err = diary__diary__act__wait(node, &to, deed, &page);
 
-    CHECK_OK(
-        ht_stub_new_name(node, NULL, name, &diary__diary__descriptor, &stub));
-    ht_stub_set_timeout(stub, 600000);
-    diary__diary__act(ht_stub_service(stub), deed, copy_count, count);
-    ht_stub_free(stub);
-    return ht_stub_error(NULL);
+    *count = err == HT_OK ? page->count : 0;
+    ht_message_free(page);
+    return err;
 }
 
 static void waiting_act(Diary__Diary_Service *service,
@@ -54,8 +48,8 @@ static void waiting_act(Diary__Diary_Service *service,
     }
     err = ht_sleep(self, deed->wait_ms);
     if (err == HT_OK && deed->inner != NULL) {
-        (void)act(ht_actor_node(self), deed->call, deed->inner, &page.count);
-        err = ht_stub_error(&reason);
+        err = act(ht_actor_node(self), deed->call, deed->inner, &page.count);
+        reason = ht_reason();
     }
     CHECK(ht_ref_equal(ht_service_from(), from));
     page.count = (uint32_t)book->n_entries;
@@ -150,13 +144,11 @@ static ht_err write_entries(ht_actor *self, void *confirmed)
     ht_node *node = ht_actor_node(self);
     Diary__Deed deed = DIARY__DEED__INIT;
     uint32_t count, last = 0, unknown = 0;
-    const char *reason;
 
     deed.wait_ms = 300;
     while (*(uint32_t *)confirmed < ENTRIES) {
-        (void)act(node, "diary/a", &deed, &count);
-        if (ht_stub_error(&reason) != HT_OK) {
-            assert_string_equal(reason,
+        if (act(node, "diary/a", &deed, &count) != HT_OK) {
+            assert_string_equal(ht_reason(),
                                 "two nodes went down while they had this call");
             unknown++;
             continue;
@@ -202,7 +194,6 @@ static void cancel_and_cycle(ht_sim *sim, void *arg)
     ht_node *node = ht_sim_node(sim, SPARED);
     Diary__Deed a = DIARY__DEED__INIT, b = a, c = a;
     char names[][8] = {"diary/a", "diary/b"};
-    const char *reason;
     uint32_t count;
 
     (void)arg;
@@ -217,8 +208,7 @@ static void cancel_and_cycle(ht_sim *sim, void *arg)
     b.call = names[0];
     b.inner = &c;
     CHECK_ERR(act(node, names[0], &a, &count), HT_EFAILED);
-    (void)ht_stub_error(&reason);
-    CHECK(strstr(reason, "deadlock") != NULL);
+    CHECK(strstr(ht_reason(), "deadlock") != NULL);
 }
 
 TEST(test_a_cancelled_change_is_lost_and_a_cycle_is_named)

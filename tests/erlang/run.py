@@ -277,7 +277,7 @@ def calls_from_c(world):
              ok = call(A, {cast, To, {hello}}), {cast, {hello}} = next()
          end || To <- [Server, at("server")]],
         pg:join(<<"tallies">>, Server), until(1, fun() -> call(A, {group, <<>>, <<"tallies">>, count}) end),
-        [begin {'HT_OK', 8} = call(A, {call_stub, Tries}), {cast, {bump, #{due_ms := 7}}} = next() end || Tries <- [1, 2]],
+        [begin {'HT_OK', 8} = call(A, {call_typed, Tries}), {cast, {bump, #{due_ms := 7}}} = next() end || Tries <- [1, 2]],
         ok = call(A, {send, self(), [bare]}), [bare] = next(),
         ok = call(A, {send, at("console"), bare}), bare = next(),
         {'HT_ENOPROC', _} = call(A, {call, at("nobody"), hello}),

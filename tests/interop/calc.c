@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "examples/calculator/calculator.pb-c.h"
+#include "examples/calculator/calculator.pb-ht.h"
 #include "examples/calculator/eval.h"
 #include "tests/interop/report.h"
 #include "tests/interop/value.h"
@@ -131,11 +131,6 @@ ht_err spawn_calc(ht_node *node,
 
 /* ---- calling ------------------------------------------------------------ */
 
-struct pending {
-    ht_stub *stub;
-    char id[];
-};
-
 const char *calc_error(ht_err err)
 {
     return err == HT_ETIMEDOUT    ? "timeout"
@@ -162,18 +157,15 @@ static json_t *number(double value)
     return json_string(text);
 }
 
-static void on_answer(const ProtobufCMessage *message, void *data)
+static void
+on_answer(ht_actor *self, ht_err err, const Calc__Result *result, void *id)
 {
-    struct pending *pending = data;
-    const Calc__Result *result = (const Calc__Result *)(const void *)message;
-
-    if (result != NULL) {
-        report_value(pending->id, number(result->value));
+    (void)self;
+    if (err == HT_OK) {
+        report_value(id, number(result->value));
     } else {
-        report_error(pending->id, calc_error(ht_stub_error(NULL)));
+        report_error(id, calc_error(err));
     }
-    ht_stub_free(pending->stub);
-    free(pending);
 }
 
 static char *join_words(char *const *words, size_t count)
@@ -192,8 +184,7 @@ static char *join_words(char *const *words, size_t count)
     return text;
 }
 
-void calc_call(ht_node *node,
-               ht_ref to,
+void calc_call(ht_ref to,
                const char *id,
                const char *method,
                uint32_t timeout_ms,
@@ -207,30 +198,33 @@ void calc_call(ht_node *node,
     Calc__Operands operands = CALC__OPERANDS__INIT;
     Calc__Expression expression = CALC__EXPRESSION__INIT;
     bool eval = found != NULL && found->input == expression.base.descriptor;
-    struct pending *pending;
-    ProtobufCService *service;
+    const ht_dest dest = {.ref = to, .timeout_ms = timeout_ms};
+    ht_call_id call;
+    char *kept_id;
+    ht_err err;
 
     if (found == NULL || (!eval && count != 2)) {
         report_error(id, "no such variant");
         return;
     }
-    pending = calloc(1, sizeof(*pending) + strlen(id) + 1);
-    if (pending == NULL ||
-        ht_stub_new(node, to, calculator, &pending->stub) != HT_OK) {
-        free(pending);
+    kept_id = strdup(id);
+    if (kept_id == NULL) {
         report_error(id, "out of memory");
         return;
     }
-    memcpy(pending->id, id, strlen(id) + 1);
-    ht_stub_set_timeout(pending->stub, timeout_ms);
-    service = ht_stub_service(pending->stub);
     expression.text = join_words(words, count);
     if (!eval) {
         operands.a = strtod(words[0], NULL);
         operands.b = strtod(words[1], NULL);
     }
-    service->invoke(service, (unsigned)(found - calculator->methods),
-                    eval ? &expression.base : &operands.base, on_answer,
-                    pending);
+    err = ht_method_async(ht_current(), &dest, found,
+                          eval ? &expression.base : &operands.base,
+                          HT_METHOD_FN(on_answer), kept_id, &call);
+    if (err == HT_OK) {
+        ht_call_set_drop(ht_current(), call, free);
+    } else {
+        report_error(id, calc_error(err));
+        free(kept_id);
+    }
     free(expression.text);
 }

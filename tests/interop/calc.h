@@ -14,8 +14,7 @@ ht_err spawn_calc(ht_node *node,
 /** Call method of the calculator to from a handler; the words are its operands
  *  or its expression.  Reports the result under id, errors included, now or
  *  later as a turn of the caller. */
-void calc_call(ht_node *node,
-               ht_ref to,
+void calc_call(ht_ref to,
                const char *id,
                const char *method,
                uint32_t timeout_ms,

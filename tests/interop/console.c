@@ -410,8 +410,7 @@ static void do_call(const struct command *c)
         return;
     }
     if (!message_find(c->args[1], &message) || !message.call) {
-        calc_call(console->node, to, c->id, c->args[1], timeout_ms, c->args + 3,
-                  c->count - 3);
+        calc_call(to, c->id, c->args[1], timeout_ms, c->args + 3, c->count - 3);
         return;
     }
     error = build_args(c, 3, &message, &args);

@@ -210,8 +210,8 @@ static void lab_publish(Lab__Lab_Service *service,
 
     (void)service;
     for (out.count = 1; out.count <= in->times; out.count++) {
-        (void)ht_gateway_publish(ht_actor_node(ht_current()), "fleet",
-                                 "Changed", &out);
+        (void)!ht_gateway_publish(ht_actor_node(ht_current()), "fleet",
+                                  "Changed", &out);
     }
     free(out.padding);
     reply(&counts, call);

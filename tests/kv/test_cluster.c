@@ -3,6 +3,8 @@
  * that come and go. */
 #include "tests/kv/cluster.h"
 
+#include <hardtack/kv.pb-ht.h>
+
 #include "addons/store/kv/request/limits.h"
 
 #define CROWD 800u /* half of the watchers that a member may have */
@@ -94,7 +96,7 @@ TEST(test_sent_again_elsewhere)
 
 /* ---- requests that are wrong -------------------------------------------- */
 
-/* A packed request that no stub would send, after its length. */
+/* A packed request that no typed function would send, after its length. */
 static void
 refuses(const char *method, const char *bytes, ht_err err, const char *words)
 {
@@ -204,7 +206,6 @@ struct watcher {
     char ended[200];
     char keys[4096];
     ht_ref front;
-    ht_stub *stub;
     WatchRequest request;
 };
 
@@ -234,10 +235,12 @@ static void on_kv_events(Hardtack__Kv__Watcher_Service *service,
     pthread_mutex_unlock(&w->lock);
 }
 
-static void on_watching(const WatchReply *reply, void *arg)
+static void
+on_watching(ht_actor *self, ht_err err, const WatchReply *reply, void *arg)
 {
     struct watcher *w = arg;
 
+    (void)self, (void)err;
     pthread_mutex_lock(&w->lock);
     if (reply != NULL) {
         w->watch = reply->watch;
@@ -253,30 +256,17 @@ static ht_err watcher_init(ht_actor *self, void *arg)
 
     ht_set_state(self, w);
     if (err == HT_OK) {
-        err = ht_stub_new(ht_actor_node(self), w->front,
-                          &hardtack__kv__store__descriptor, &w->stub);
-    }
-    if (err == HT_OK) {
-        hardtack__kv__store__watch(ht_stub_service(w->stub), &w->request,
-                                   on_watching, w);
+        err = hardtack__kv__store__watch__async(
+            self, &(ht_dest){.ref = w->front}, &w->request, on_watching, w,
+            NULL);
     }
     return err;
 }
 
-static void watcher_terminate(ht_actor *self, const ht_exit *why)
-{
-    struct watcher *w = ht_state(self);
-
-    (void)why;
-    ht_stub_free(w->stub);
-}
-
 static const Hardtack__Kv__Watcher_Service watcher_service =
     HARDTACK__KV__WATCHER__INIT(on_);
-static const ht_behavior watcher_behavior = {.init = watcher_init,
-                                             .handle = ht_serve,
-                                             .terminate = watcher_terminate,
-                                             .service = &watcher_service.base};
+static const ht_behavior watcher_behavior = {
+    .init = watcher_init, .handle = ht_serve, .service = &watcher_service.base};
 
 static bool is_watching(struct watcher *w)
 {
@@ -345,14 +335,15 @@ TEST(test_watch)
 /* ---- many watchers ------------------------------------------------------ */
 
 struct crowd {
-    ht_stub *stub;
     _Atomic unsigned watching, refused, told;
 };
 
-static void on_joined(const WatchReply *reply, void *arg)
+static void
+on_joined(ht_actor *self, ht_err err, const WatchReply *reply, void *arg)
 {
     struct crowd *crowd = arg;
 
+    (void)self, (void)err;
     (*(reply != NULL ? &crowd->watching : &crowd->refused))++;
 }
 
@@ -364,14 +355,15 @@ static ht_err crowd_init(ht_actor *self, void *arg)
 
     ht_set_state(self, crowd);
     CHECK_OK(ht_kv_front(ht_actor_node(self), NULL, &front));
-    CHECK_OK(ht_stub_new(ht_actor_node(self), front,
-                         &hardtack__kv__store__descriptor, &crowd->stub));
     request.what_case = HARDTACK__KV__WATCH_REQUEST__WHAT_KEY;
     request.key = (char *)"crowd";
     request.client = true; /* which takes the longest to write */
     for (unsigned i = 0; i < CROWD + 100; i++) {
-        hardtack__kv__store__watch(ht_stub_service(crowd->stub), &request,
-                                   on_joined, crowd);
+        if (hardtack__kv__store__watch__async(self, &(ht_dest){.ref = front},
+                                              &request, on_joined, crowd,
+                                              NULL) != HT_OK) {
+            crowd->refused++;
+        }
     }
     return HT_OK;
 }
@@ -386,17 +378,11 @@ static ht_err crowd_told(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void crowd_terminate(ht_actor *self, const ht_exit *why)
-{
-    (void)why;
-    ht_stub_free(((struct crowd *)ht_state(self))->stub);
-}
-
 /* The member that tells them goes on to lead, and others can watch, too. */
 TEST(test_many_watchers)
 {
-    static const ht_behavior behavior = {
-        .init = crowd_init, .handle = crowd_told, .terminate = crowd_terminate};
+    static const ht_behavior behavior = {.init = crowd_init,
+                                         .handle = crowd_told};
     static struct crowd crowd;
     static struct watcher other;
     static char value[HTI_KV_VALUE_MAX / 16];

@@ -3,7 +3,8 @@
  * first, unless the other is the same one, restored later. */
 #include "tests/kv/cluster.h"
 
-#include <hardtack/raft.pb-c.h>
+#include <hardtack/kv.pb-ht.h>
+#include <hardtack/raft.pb-ht.h>
 
 static struct cluster c;
 static ht_node *client;
@@ -22,21 +23,23 @@ static int teardown(void **state)
 
 static _Atomic unsigned answered;
 
-static void on_got(const GetReply *reply, void *arg)
+static void on_got(ht_actor *self, ht_err err, const GetReply *reply, void *arg)
 {
-    (void)arg;
+    (void)self, (void)err, (void)arg;
     answered += reply != NULL;
 }
 
 /* All are sent before one is answered. */
-static void get_often(ht_actor *self, void *stub)
+static void get_often(ht_actor *self, void *arg)
 {
+    const ht_dest front = {.ref = ht_self(self)};
     GetRequest request = HARDTACK__KV__GET_REQUEST__INIT;
 
-    (void)self;
+    (void)arg;
     request.key = (char *)(uintptr_t) "k";
     for (unsigned i = 0; i < FIRST; i++) {
-        hardtack__kv__store__get(ht_stub_service(stub), &request, on_got, NULL);
+        CHECK_OK(hardtack__kv__store__get__async(self, &front, &request, on_got,
+                                                 NULL, NULL));
     }
 }
 
@@ -45,14 +48,10 @@ static void get_often(ht_actor *self, void *stub)
 TEST(test_first_requests)
 {
     ht_ref front;
-    ht_stub *stub;
 
     CHECK_OK(ht_kv_front(client, NULL, &front));
-    CHECK_OK(
-        ht_stub_new(client, front, &hardtack__kv__store__descriptor, &stub));
-    CHECK_OK(ht_run_in(client, front, get_often, NULL, stub));
+    CHECK_OK(ht_run_in(client, front, get_often, NULL, NULL));
     WAIT_FOR(answered == FIRST);
-    ht_stub_free(stub);
     CHECK(!log_has(&c.log, "HT-KV-OTHER-STORE"));
     CHECK(!log_has(&c.log, "HT-KV-RESTORED"));
 }
@@ -105,25 +104,13 @@ static int setup_one(void **state)
     return 0;
 }
 
-static void on_snapshot(const Hardtack__Empty *reply, void *arg)
-{
-    *(bool *)arg = reply != NULL;
-}
-
 static void take_snapshot(void)
 {
-    ht_node *node = c.members[0].node;
-    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
-    bool taken = false;
-    ht_stub *stub;
+    const ht_dest member = {.name = ":hardtack.raft.kv",
+                            .timeout_ms = PATIENCE_MS};
 
-    CHECK_OK(ht_stub_new(node, ht_whereis(node, "hardtack.raft.kv"),
-                         &hardtack__raft__member__descriptor, &stub));
-    ht_stub_set_timeout(stub, PATIENCE_MS);
-    hardtack__raft__member__raft_snapshot(ht_stub_service(stub), &request,
-                                          on_snapshot, &taken);
-    ht_stub_free(stub);
-    CHECK(taken);
+    CHECK_OK(hardtack__raft__member__raft_snapshot__wait(c.members[0].node,
+                                                         &member, NULL, NULL));
 }
 
 /* The directory of the second member, from a backup of the first's. */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Python classes as ordinary services: for the command line, a gateway, a stub in C and a real Erlang node."""
+"""Python classes as ordinary services: for the command line, a gateway, a caller in C and a real Erlang node."""
 
 import asyncio
 import json
@@ -138,7 +138,7 @@ class Callers(Pair):
         for term in "<<97,0,98>>", "[97,0,98]":
             self.assertNotIn("value", (await self.cli("call", "--term", f"{{say, #{{text => {term}}}}}", "mirror"))[1])
 
-    async def test_a_stub_in_c(self):
+    async def test_a_caller_in_c(self):
         work = folder()
         status, proto = await run(
             sys.executable,
@@ -152,7 +152,8 @@ class Callers(Pair):
         self.assertIn("rpc Count(ClerkCountRequest) returns (stream ClerkCountReply);", proto)
         (work / "shop.proto").write_text(proto)
         include = [f"-I{ROOT}/include", f"-I{work}"]
-        self.assertEqual(await run("protoc", *include, f"--c_out={work}", work / "shop.proto", stream="stderr"), (0, ""))
+        generator = [f"--plugin={ROOT}/cmake/protoc-gen-hardtack", f"--hardtack_out={work}"]
+        self.assertEqual(await run("protoc", *include, *generator, work / "shop.proto", stream="stderr"), (0, ""))
         sources = [HERE / "stub/caller.c", work / "shop.pb-c.c"]
         libraries = [f"-L{BUILD}", f"-Wl,-rpath,{BUILD}", "-lhardtack", "-lprotobuf-c"]
         self.assertEqual(await run("cc", *include, f"-I{BUILD}", *sources, *libraries, "-o", work / "caller", stream="stderr"), (0, ""))

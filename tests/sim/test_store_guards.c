@@ -188,13 +188,11 @@ TEST(test_a_holder_counts_its_lease_from_the_request)
                                        .ttl_ms = TTL_MS,
                                        .patient = true};
 
-    CHECK_OK(ht_stub_new(lease.node, ht_probe_ref(store),
-                         &hardtack__kv__store__descriptor, &lease.store));
+    lease.store.ref = ht_probe_ref(store);
     CHECK_OK(ht_probe_run(holder, ask, &lease));
     answer_late(store, "LeaseGrant", &lease);
     CHECK_OK(ht_probe_run(holder, renew, &lease));
     answer_late(store, "LeaseKeepAlive", &lease);
-    ht_stub_free(lease.store);
 }
 
 /* ---- singletons ---------------------------------------------------------- */

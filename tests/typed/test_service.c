@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Services and stubs: a kitchen that doubles numbers. */
+/* Services and their callers: a kitchen that doubles numbers. */
 #include "actor/runtime.h"
 #include "base/data/mem.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
-#include "tests/typed/service.pb-c.h"
+#include "tests/typed/service.pb-ht.h"
 
 /* ---- the service -------------------------------------------------------- */
 
@@ -145,41 +145,19 @@ struct answer {
     unsigned count;
     bool null;
     int64_t value;
-    char text[32];
     ht_err err;
-    char reason[64];
 };
 
-static void take(struct answer *answer, const void *message)
+static void
+on_number(ht_actor *self, ht_err err, const Test__Number *message, void *arg)
 {
-    const char *reason;
+    struct answer *answer = arg;
 
+    CHECK(self == ht_current());
     answer->count++;
     answer->null = message == NULL;
-    answer->err = ht_stub_error(&reason);
-    snprintf(answer->reason, sizeof answer->reason, "%s", reason);
-}
-
-static void on_number(const Test__Number *message, void *arg)
-{
-    struct answer *answer = arg;
-
-    take(answer, message);
+    answer->err = err;
     answer->value = message != NULL ? message->value : 0;
-}
-
-static void on_text(const Test__Text *message, void *arg)
-{
-    struct answer *answer = arg;
-
-    take(answer, message);
-    snprintf(answer->text, sizeof answer->text, "%s",
-             message != NULL ? message->text : "");
-}
-
-static void on_none(const Hardtack__None *message, void *arg)
-{
-    take(arg, message);
 }
 
 /* ---- from an ordinary thread -------------------------------------------- */
@@ -187,8 +165,7 @@ static void on_none(const Hardtack__None *message, void *arg)
 static struct host_threads threads;
 static ht_node *node;
 static ht_ref ref;
-static ht_stub *stub;
-static ProtobufCService *calls;
+static ht_dest to;
 
 static int setup_threads(void **state)
 {
@@ -197,61 +174,57 @@ static int setup_threads(void **state)
     noted[0] = '\0';
     node = host_threads_new(&threads, 2);
     CHECK_OK(ht_spawn(node, &kitchen_spec, &ref));
-    CHECK_OK(ht_stub_new(node, ref, &test__kitchen__descriptor, &stub));
-    calls = ht_stub_service(stub);
+    to = (ht_dest){.ref = ref};
     return 0;
 }
 
 static int teardown_threads(void **state)
 {
     (void)state;
-    ht_stub_free(stub);
     host_threads_free(&threads);
     return 0;
 }
 
-TEST(test_a_blocking_stub_has_the_answer_when_it_returns)
+/* Returns the answer to Twice. */
+static int64_t ask_twice(ht_ref kitchen_ref, int64_t value)
 {
-    Test__Number in = TEST__NUMBER__INIT;
-    struct answer answer = {0};
+    Test__Number in = TEST__NUMBER__INIT, *out;
 
-    in.value = 21;
-    test__kitchen__twice(calls, &in, on_number, &answer);
-    CHECK(answer.count == 1 && !answer.null);
-    assert_int_equal(answer.value, 42);
-    CHECK_OK(answer.err);
-    CHECK_OK(ht_stub_error(NULL));
-    in.value = 0; /* an empty message */
-    test__kitchen__twice(calls, &in, on_number, &answer);
-    CHECK(answer.count == 2 && answer.value == 0 && !answer.null);
+    in.value = value;
+    CHECK_OK(test__kitchen__twice__wait(node, &(ht_dest){.ref = kitchen_ref},
+                                        &in, &out));
+    value = out->value;
+    ht_message_free(out);
+    return value;
+}
+
+TEST(test_a_waiting_call_has_the_answer_when_it_returns)
+{
+    assert_int_equal(ask_twice(ref, 21), 42);
+    assert_int_equal(ask_twice(ref, 0), 0); /* an empty message */
 }
 
 TEST(test_a_handler_fails_and_lives)
 {
     Test__Text in = TEST__TEXT__INIT;
-    struct answer answer = {0};
     char text[] = "not today";
 
     in.text = text;
-    test__kitchen__refuse(calls, &in, on_number, &answer);
-    CHECK(answer.count == 1 && answer.null);
-    CHECK_ERR(answer.err, HT_EDENIED);
-    assert_string_equal(answer.reason, "not today");
+    CHECK_ERR(test__kitchen__refuse__wait(node, &to, &in, NULL), HT_EDENIED);
+    assert_string_equal(ht_reason(), "not today");
     text[0] = '\0';
-    test__kitchen__refuse(calls, &in, on_number, &answer);
-    CHECK(answer.count == 2 && answer.null);
-    CHECK_ERR(answer.err, HT_EFAILED);
+    CHECK_ERR(test__kitchen__refuse__wait(node, &to, &in, NULL), HT_EFAILED);
     CHECK(ht_is_alive(node, ref));
 }
 
 TEST(test_a_method_without_input_has_an_empty_block)
 {
-    Hardtack__None in = HARDTACK__NONE__INIT;
-    struct answer answer = {0};
+    Test__Text *out;
     ht_reply reply;
 
-    test__kitchen__nothing(calls, &in, on_text, &answer);
-    assert_string_equal(answer.text, "nothing");
+    CHECK_OK(test__kitchen__nothing__wait(node, &to, NULL, &out));
+    assert_string_equal(out->text, "nothing");
+    ht_message_free(out);
     /* As ractor calls a variant without fields; the reply is delimited. */
     CHECK_OK(ht_call_wait(node, ref, "Nothing", NULL, 0, 0, &reply));
     assert_int_equal(reply.len, 10);
@@ -262,12 +235,10 @@ TEST(test_a_method_without_input_has_an_empty_block)
 TEST(test_a_method_that_is_missing_is_no_variant)
 {
     Test__Number in = TEST__NUMBER__INIT;
-    struct answer answer = {0};
     ht_reply reply;
 
-    test__kitchen__missing(calls, &in, on_number, &answer);
-    CHECK(answer.count == 1 && answer.null);
-    CHECK_ERR(answer.err, HT_ENOVARIANT);
+    CHECK_ERR(test__kitchen__missing__wait(node, &to, &in, NULL),
+              HT_ENOVARIANT);
     CHECK_ERR(ht_call_wait(node, ref, "Nonsense", NULL, 0, 0, &reply),
               HT_ENOVARIANT);
     ht_reply_fini(&reply);
@@ -280,26 +251,19 @@ TEST(test_a_method_that_is_missing_is_no_variant)
 TEST(test_a_silent_handler_times_out)
 {
     Test__Number in = TEST__NUMBER__INIT;
-    struct answer answer = {0};
+    ht_err err;
 
-    ht_stub_set_timeout(stub, 1);
-    test__kitchen__silent(calls, &in, on_number, &answer);
-    CHECK(answer.count == 1 && answer.null);
-    CHECK(answer.err == HT_ETIMEDOUT || answer.err == HT_EEXPIRED);
+    to.timeout_ms = 1;
+    err = test__kitchen__silent__wait(node, &to, &in, NULL);
+    CHECK(err == HT_ETIMEDOUT || err == HT_EEXPIRED);
 }
 
-TEST(test_a_stub_to_nobody_says_so)
+TEST(test_a_call_to_nobody_says_so)
 {
     Test__Number in = TEST__NUMBER__INIT;
-    struct answer answer = {0};
 
     CHECK_OK(ht_stop(node, ref, NULL));
-    test__kitchen__twice(calls, &in, on_number, &answer);
-    CHECK(answer.count == 1 && answer.null);
-    CHECK_ERR(answer.err, HT_ENOPROC);
-    CHECK_ERR(
-        ht_stub_new(node, (ht_ref){0, 0}, &test__kitchen__descriptor, &stub),
-        HT_EINVAL);
+    CHECK_ERR(test__kitchen__twice__wait(node, &to, &in, NULL), HT_ENOPROC);
 }
 
 /* ---- the wire ----------------------------------------------------------- */
@@ -429,23 +393,16 @@ TEST(test_tools_find_the_descriptor)
 
 static struct host host;
 
-/* An actor that does with its stub what the message says. */
+/* An actor that makes the request that its message names. */
 struct client {
-    ht_stub *stub;
+    ht_err sent; /* what the typed function returned */
     struct answer answer;
-    struct answer first; /* what it was when the stub function returned */
+    struct answer first; /* what it was when the typed function returned */
 };
-
-static void client_number(const Test__Number *message, void *arg)
-{
-    CHECK(ht_current() != NULL);
-    on_number(message, arg);
-}
 
 static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     struct client *client = ht_state(self);
-    ProtobufCService *service = ht_stub_service(client->stub);
     const char *what = ht_msg_variant(msg);
     Test__Number in = TEST__NUMBER__INIT;
     Test__Text text = TEST__TEXT__INIT;
@@ -455,13 +412,16 @@ static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     in.value = 4;
     text.text = words;
     if (strcmp(what, "double") == 0) {
-        test__kitchen__twice(service, &in, client_number, &client->answer);
+        client->sent = test__kitchen__twice__async(self, &to, &in, on_number,
+                                                   &client->answer, NULL);
     } else if (strcmp(what, "later") == 0) {
-        test__kitchen__later(service, &in, client_number, &client->answer);
+        client->sent = test__kitchen__later__async(self, &to, &in, on_number,
+                                                   &client->answer, NULL);
     } else if (strcmp(what, "release") == 0) {
-        test__kitchen__release(service, &in, client_number, &client->first);
+        client->sent = test__kitchen__release__async(self, &to, &in, on_number,
+                                                     &client->first, NULL);
     } else if (strcmp(what, "note") == 0) {
-        test__kitchen__note(service, &text, on_none, &client->answer);
+        client->sent = test__kitchen__note__cast(node, &to, &text);
     }
     client->first.count += client->answer.count;
     return HT_OK;
@@ -476,10 +436,10 @@ static int setup(void **state)
     (void)state;
     later = NULL;
     noted[0] = '\0';
-    client = (struct client){.stub = NULL};
+    client = (struct client){0};
     node = host_new(&host);
     CHECK_OK(ht_spawn(node, &kitchen_spec, &ref));
-    CHECK_OK(ht_stub_new(node, ref, &test__kitchen__descriptor, &client.stub));
+    to = (ht_dest){.ref = ref};
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &client_behavior, .arg = &client},
         &client_ref));
@@ -490,7 +450,6 @@ static int teardown(void **state)
 {
     (void)state;
     host_free(&host);
-    ht_stub_free(client.stub);
     return 0;
 }
 
@@ -500,7 +459,7 @@ static void tell(const char *what)
     host_run(&host);
 }
 
-TEST_WITH(test_in_a_handler_the_closure_runs_later, setup, teardown)
+TEST_WITH(test_in_a_handler_the_callback_runs_later, setup, teardown)
 {
     tell("double");
     CHECK(client.first.count == 0);
@@ -521,19 +480,18 @@ TEST_WITH(test_a_cast_arrives_with_its_sender, setup, teardown)
     assert_string_equal(noted, "hello");
     CHECK(ht_ref_equal(noted_from, client_ref));
     CHECK(ht_ref_is_none(ht_service_from()));
-    CHECK(client.answer.count == 1 && !client.answer.null);
+    CHECK_OK(client.sent);
 }
 
-TEST_WITH(test_a_call_that_cannot_be_made_answers_at_once, setup, teardown)
+TEST_WITH(test_a_call_that_cannot_be_made_fails_at_once, setup, teardown)
 {
     CHECK_OK(ht_kill(node, ref));
     host_run(&host);
     tell("double");
-    CHECK(client.first.count == 1);
-    CHECK(client.answer.count == 1 && client.answer.null);
-    CHECK_ERR(client.answer.err, HT_ENOPROC);
+    CHECK_ERR(client.sent, HT_ENOPROC);
+    CHECK(client.answer.count == 0);
     tell("note");
-    CHECK(client.answer.count == 2 && client.answer.null);
+    CHECK_ERR(client.sent, HT_ENOPROC);
 }
 
 TEST_WITH(test_a_service_that_ends_answers_its_calls, setup, teardown)
@@ -607,20 +565,6 @@ static const ht_behavior counted_behavior = {.init = counted_init,
                                              .terminate = counted_terminate,
                                              .service = &counted.base};
 
-/* What the call "Twice" with 10 makes of the state that init has set. */
-static int64_t ask_life(ht_ref to)
-{
-    struct answer answer = {0};
-    Test__Number in = TEST__NUMBER__INIT;
-    ht_stub *own;
-
-    in.value = 10;
-    CHECK_OK(ht_stub_new(node, to, &test__kitchen__descriptor, &own));
-    test__kitchen__twice(ht_stub_service(own), &in, on_number, &answer);
-    ht_stub_free(own);
-    return answer.value;
-}
-
 TEST(test_a_supervised_service_starts_with_a_new_state)
 {
     char arg[] = "arg";
@@ -633,14 +577,14 @@ TEST(test_a_supervised_service_starts_with_a_new_state)
     lives = others = 0;
     CHECK_OK(ht_supervisor_start(node, &spec, &sup));
     first = ht_supervisor_child(node, sup, "counted");
-    assert_int_equal(ask_life(first), 11);
-    assert_int_equal(ask_life(first), 21);
+    assert_int_equal(ask_twice(first, 10), 11);
+    assert_int_equal(ask_twice(first, 10), 21);
     CHECK_OK(ht_cast(node, first, "unknown", NULL, 0));
     CHECK_OK(ht_cast(node, first, "crash", NULL, 0));
     do {
         next = ht_whereis(node, "counted");
     } while (ht_ref_is_none(next) || ht_ref_equal(next, first));
-    assert_int_equal(ask_life(next), 12);
+    assert_int_equal(ask_twice(next, 10), 12);
     assert_int_equal(others, 1);
     CHECK_OK(ht_stop(node, sup, NULL));
 }

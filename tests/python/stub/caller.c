@@ -1,25 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* caller.c - calls a Python entity through a stub that protoc has generated
- * from the output of `python -m hardtack proto`.  test_callers.py builds it.
+/* caller.c - calls a Python entity through typed functions, which protoc has
+ * generated from the output of `python -m hardtack proto`.  test_callers.py
+ * builds it.
  *
  * usage: caller ADDRESS COOKIE-FILE */
 #include <hardtack.h>
 #include <stdio.h>
 
-#include "shop.pb-c.h"
+#include "shop.pb-ht.h"
 
-static void print(const Shop__Receipt *receipt, void *arg)
+static void add(ht_node *node, const Shop__CartAddItemRequest *in)
 {
-    const char *reason;
-    ht_err err = ht_stub_error(&reason);
+    const ht_dest cart = {
+        .node = "shop@localhost", .name = "cart/c", .timeout_ms = 60000};
+    Shop__Receipt *receipt;
+    ht_err err = shop__cart__add_item__wait(node, &cart, in, &receipt);
 
-    (void)arg;
-    if (receipt == NULL) {
-        printf("%s %s\n", ht_errname(err), reason);
+    if (err != HT_OK) {
+        printf("%s %s\n", ht_errname(err), ht_reason());
     } else {
         printf("%s=%d\n", receipt->counts[0]->key,
                (int)receipt->counts[0]->value);
     }
+    ht_message_free(receipt);
 }
 
 int main(int argc, char **argv)
@@ -27,22 +30,17 @@ int main(int argc, char **argv)
     Shop__CartAddItemRequest in = SHOP__CART_ADD_ITEM_REQUEST__INIT;
     ht_config config = {.name = "stub", .hidden = true, .threads = 1};
     ht_node *node = NULL;
-    ht_stub *stub = NULL;
 
     config.cookie_file = argv[argc - 1];
     if (argc != 3 || ht_node_start(&config, &node) != HT_OK ||
-        ht_connect_wait(node, argv[1], NULL) != HT_OK ||
-        ht_stub_new_name(node, "shop@localhost", "cart/c",
-                         &shop__cart__descriptor, &stub) != HT_OK) {
+        ht_connect_wait(node, argv[1], NULL) != HT_OK) {
         return 1;
     }
-    ht_stub_set_timeout(stub, 60000);
     in.name = "rum";
-    shop__cart__add_item(ht_stub_service(stub), &in, print, NULL);
+    add(node, &in);
     in.has_count = true;
     in.count = 9;
-    shop__cart__add_item(ht_stub_service(stub), &in, print, NULL);
-    ht_stub_free(stub);
+    add(node, &in);
     ht_node_free(node);
     return 0;
 }

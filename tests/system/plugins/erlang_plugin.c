@@ -6,7 +6,8 @@
 #include <string.h>
 
 #include "bench/measure.h"
-#include "tally.pb-c.h"
+#include "tally.pb-ht.h"
+#include <hardtack/layer.h>
 
 #define TEXT_SIZE   300
 #define TIMEOUT_MS  60000
@@ -176,37 +177,30 @@ static ht_err do_call_args(struct order *o)
                               on_reply, put_off(o));
 }
 
-static void on_count(const Tally__Count *count, void *call)
+static void
+on_count(ht_actor *self, ht_err err, const Tally__Count *count, void *call)
 {
     ht_term t = HT_TERM_INIT;
 
-    ht_term_format(&t, "{%a, %u}", ht_errname(ht_stub_error(NULL)),
+    ht_term_format(&t, "{%a, %u}", ht_errname(err),
                    count != NULL ? count->n : 0);
-    (void)ht_term_reply(ht_current(), (ht_call){(uintptr_t)call}, &t);
+    (void)ht_term_reply(self, (ht_call){(uintptr_t)call}, &t);
 }
 
 /* Casts to all members of a group, and calls one. */
-static ht_err do_call_stub(struct order *o)
+static ht_err do_call_typed(struct order *o)
 {
     Tally__Step step = TALLY__STEP__INIT;
     ht_dest to = {.group = "tallies", .timeout_ms = TIMEOUT_MS, .all = true};
-    ht_stub *all = NULL, *one = NULL;
-    ht_err err =
-        ht_stub_new_dest(o->node, &to, &tally__tally__descriptor, &all);
+    ht_err err;
 
+    step.due_ms = 7;
+    err = tally__tally__bump__cast(o->node, &to, &step);
     to.all = false;
     to.tries = (uint32_t)ht_term_read_u64(&o->in);
-    if (err == HT_OK) {
-        err = ht_stub_new_dest(o->node, &to, &tally__tally__descriptor, &one);
-    }
-    if (err == HT_OK) {
-        step.due_ms = 7;
-        tally__tally__bump(ht_stub_service(all), &step, NULL, NULL);
-        tally__tally__remind(ht_stub_service(one), &step, on_count, put_off(o));
-    }
-    ht_stub_free(all);
-    ht_stub_free(one);
-    return err;
+    return err != HT_OK ? err
+                        : tally__tally__remind__async(
+                              o->self, &to, &step, on_count, put_off(o), NULL);
 }
 
 static ht_err do_send(struct order *o)
@@ -408,7 +402,7 @@ static const struct {
     {"stall", do_stall},
     {"call", do_call},
     {"call_args", do_call_args},
-    {"call_stub", do_call_stub},
+    {"call_typed", do_call_typed},
     {"send", do_send},
     {"cast", do_cast},
     {"time_calls", do_time_calls},

@@ -88,14 +88,15 @@ static bool needs_forwarder(struct hts_kv_finder *finder,
            !ht_is_alive(finder->node, ref);
 }
 
-static void on_found(const GetReply *reply, void *arg)
+static void
+on_found(ht_actor *self, ht_err err, const GetReply *reply, void *arg)
 {
     struct hts_kv_finding *finding = arg;
     struct hts_kv_finder *finder = finding->finder;
-    const char *error_message = "";
 
+    (void)self, (void)err;
     if (reply == NULL) {
-        ht_err err = ht_stub_error(&error_message);
+        const char *error_message = ht_reason();
 
         ht_fail(finding->closure_data, err, error_message);
         finding_free(finder, finding);
@@ -121,6 +122,7 @@ void hts_kv_finder_ask(struct hts_kv_finder *finder,
     GetRequest request = HARDTACK__KV__GET_REQUEST__INIT;
     struct hts_kv_finding *finding;
     char key[HTI_KV_NAME_KEY_SIZE];
+    ht_err err;
 
     if (!hts_kv_global_name_valid(in->name, HTI_KV_NAME_MAX)) {
         ht_fail(data, HT_EARGS, "bad_request: a name has 1 to 255 bytes");
@@ -137,8 +139,11 @@ void hts_kv_finder_ask(struct hts_kv_finder *finder,
     DL_APPEND(finder->findings, finding);
     hts_kv_name_key(in->name, key);
     request.key = key;
-    hardtack__kv__store__get(ht_stub_service(finder->store), &request, on_found,
-                             finding);
+    err = hardtack__kv__store__get__async(ht_current(), &finder->store,
+                                          &request, on_found, finding, NULL);
+    if (err != HT_OK) {
+        on_found(ht_current(), err, NULL, finding);
+    }
 }
 
 void hts_kv_finder_fini(struct hts_kv_finder *finder)

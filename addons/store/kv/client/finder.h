@@ -5,6 +5,7 @@
 #ifndef HTI_KV_CLIENT_FINDER_H
 #define HTI_KV_CLIENT_FINDER_H
 
+#include <hardtack/kv.pb-ht.h>
 #include <hardtack/service.h>
 
 #include "addons/store/kv/client/name_record.h"
@@ -14,7 +15,7 @@
 struct hts_kv_finder {
     ht_node *node;
     ht_actor *self;
-    ht_stub *store;
+    ht_dest store;
     const char *store_name;
     struct hts_kv_finding *findings; /* lookups in progress */
 };

@@ -17,14 +17,15 @@ static void lose(struct hts_kv_local_lease *lease)
     lease->ops->lost(lease->arg);
 }
 
-static void on_granted(const LeaseReply *reply, void *arg)
+static void
+on_granted(ht_actor *self, ht_err err, const LeaseReply *reply, void *arg)
 {
     struct hts_kv_local_lease *lease = arg;
-    const char *error_message = "";
 
+    (void)self, (void)err;
     lease->asking = false;
     if (reply == NULL) {
-        ht_err err = ht_stub_error(&error_message);
+        const char *error_message = ht_reason();
 
         lease->ops->refused(lease->arg, err, error_message);
         return;
@@ -39,6 +40,7 @@ void hts_kv_local_lease_ask(struct hts_kv_local_lease *lease)
     LeaseGrantRequest request = HARDTACK__KV__LEASE_GRANT_REQUEST__INIT;
     RequestId id = HARDTACK__KV__REQUEST_ID__INIT;
     char client[sizeof(HTI_KV_LEASE_CLIENT) + 16];
+    ht_err err;
 
     /* A client name that starts with HTI_KV_LEASE_CLIENT lets the lease use the
      * reserved space of a full store (member/room.h). */
@@ -54,35 +56,41 @@ void hts_kv_local_lease_ask(struct hts_kv_local_lease *lease)
     lease->asking = true;
     lease->asked_ms = ht_now_ms(lease->node);
     request.ttl_ms = lease->ttl_ms;
-    hardtack__kv__store__lease_grant(ht_stub_service(lease->store), &request,
-                                     on_granted, lease);
+    err = hardtack__kv__store__lease_grant__async(
+        ht_current(), &lease->store, &request, on_granted, lease, NULL);
+    if (err != HT_OK) {
+        on_granted(ht_current(), err, NULL, lease);
+    }
 }
 
-static void on_kept(const LeaseReply *reply, void *arg)
+static void
+on_kept(ht_actor *self, ht_err err, const LeaseReply *reply, void *arg)
 {
     struct hts_kv_local_lease *lease = arg;
-    const char *error_message = "";
 
+    (void)self, (void)err;
     lease->asking = false;
     if (reply != NULL && reply->lease == lease->id) {
         lease->deadline_ms = lease->asked_ms + lease->ttl_ms;
-    } else if (reply == NULL && lease->id != 0) {
-        (void)ht_stub_error(&error_message);
-        if (hts_kv_error_of(error_message) == HTI_KV_NO_LEASE) {
-            lose(lease);
-        }
+    } else if (reply == NULL && lease->id != 0 &&
+               hts_kv_error_of(ht_reason()) == HTI_KV_NO_LEASE) {
+        lose(lease);
     }
 }
 
 static void keep_alive(struct hts_kv_local_lease *lease)
 {
     LeaseRequest request = HARDTACK__KV__LEASE_REQUEST__INIT;
+    ht_err err;
 
     lease->asking = true;
     lease->asked_ms = ht_now_ms(lease->node);
     request.lease = lease->id;
-    hardtack__kv__store__lease_keep_alive(ht_stub_service(lease->store),
-                                          &request, on_kept, lease);
+    err = hardtack__kv__store__lease_keep_alive__async(
+        ht_current(), &lease->store, &request, on_kept, lease, NULL);
+    if (err != HT_OK) {
+        on_kept(ht_current(), err, NULL, lease);
+    }
 }
 
 bool hts_kv_local_lease_holds(const struct hts_kv_local_lease *lease)

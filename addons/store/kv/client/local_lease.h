@@ -11,11 +11,11 @@
  * store's clock runs no faster than real time (member/clock.h), this node gives
  * up the lease before the store can expire it.
  *
- * Thread: the actor that owns `store`, the stub through which requests are
- * sent. */
+ * Thread: the actor that owns the lease. */
 #ifndef HTI_KV_CLIENT_LOCAL_LEASE_H
 #define HTI_KV_CLIENT_LOCAL_LEASE_H
 
+#include <hardtack/kv.pb-ht.h>
 #include <hardtack/service.h>
 
 /* A lease's time to live is divided into this many intervals.  The lease is
@@ -25,8 +25,8 @@
 
 struct hts_kv_local_lease_ops {
     void (*granted)(void *arg);
-    /* Called if a request for a lease fails.  `err` and `error_message` come
-     * from ht_stub_error(). */
+    /* Called if a request for a lease fails.  `error_message` comes from
+     * ht_reason(). */
     void (*refused)(void *arg, ht_err err, const char *error_message);
     void (*lost)(void *arg); /* the lease's `id` has already been reset to 0 */
 };
@@ -35,7 +35,7 @@ struct hts_kv_local_lease {
     const struct hts_kv_local_lease_ops *ops;
     void *arg;
     ht_node *node;
-    ht_stub *store; /* the owner must free this stub before this struct */
+    ht_dest store; /* the store's front */
     uint32_t ttl_ms;
     /* If true, the lease is considered lost only when the store says so.  When
      * its time runs out, it is merely in doubt, and a later renewal may make it

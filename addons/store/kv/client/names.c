@@ -83,7 +83,7 @@ struct name {
 struct names {
     ht_node *node;
     ht_actor *self;
-    ht_stub *store;
+    ht_dest store;
     struct hts_kv_finder finder;
     struct name *all, *watched;
     /* One list of names per state, so that tick() does not have to walk past
@@ -236,10 +236,12 @@ static void refuse(struct name *name, ht_err err, const char *error_message)
 
 /* ---- releasing ----------------------------------------------------------- */
 
-static void on_release_reply(const SwapReply *reply, void *arg)
+static void
+on_release_reply(ht_actor *self, ht_err err, const SwapReply *reply, void *arg)
 {
     struct name *name = arg;
 
+    (void)self, (void)err;
     /* We are done if the store replied, or if our lease has changed, since the
      * name then disappears with the old lease.  Otherwise we must retry, or the
      * name would remain ours for as long as this node runs. */
@@ -256,6 +258,7 @@ static void send_release(struct name *name)
 {
     SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
     char key[HTI_KV_NAME_KEY_SIZE];
+    ht_err err;
 
     hts_kv_name_key(name->text, key);
     request.key = key;
@@ -271,8 +274,12 @@ static void send_release(struct name *name)
     }
     request.data_case = HARDTACK__KV__SWAP_REQUEST__DATA_REMOVE;
     request.remove = true;
-    hardtack__kv__store__compare_and_swap(ht_stub_service(name->names->store),
-                                          &request, on_release_reply, name);
+    err = hardtack__kv__store__compare_and_swap__async(
+        ht_current(), &name->names->store, &request, on_release_reply, name,
+        NULL);
+    if (err != HT_OK) {
+        on_release_reply(ht_current(), err, NULL, name);
+    }
 }
 
 static void start_release(struct name *name)
@@ -324,16 +331,17 @@ static void drop(struct name *name)
 
 static void claim(struct name *name);
 
-static void on_cleared(const SwapReply *reply, void *arg)
+static void
+on_cleared(ht_actor *self, ht_err err, const SwapReply *reply, void *arg)
 {
     struct name *name = arg;
-    const char *error_message = "no_lease: it was lost meanwhile";
-    ht_err err = reply == NULL ? ht_stub_error(&error_message) : HT_EFAILED;
 
+    (void)self, (void)err;
     if (reply != NULL && name->state == NAME_CLAIMING) {
         claim(name);
     } else {
-        refuse(name, err, error_message);
+        refuse(name, err != HT_OK ? err : HT_EFAILED,
+               err != HT_OK ? ht_reason() : "no_lease: it was lost meanwhile");
         name_free(name);
     }
 }
@@ -346,6 +354,7 @@ static void delete_abandoned(struct name *name, const KeyValue *kv)
 {
     SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
     char key[HTI_KV_NAME_KEY_SIZE];
+    ht_err err;
 
     hts_kv_name_key(name->text, key);
     request.key = key;
@@ -354,8 +363,11 @@ static void delete_abandoned(struct name *name, const KeyValue *kv)
     request.expect_revision = kv->revision;
     request.data_case = HARDTACK__KV__SWAP_REQUEST__DATA_REMOVE;
     request.remove = true;
-    hardtack__kv__store__compare_and_swap(ht_stub_service(name->names->store),
-                                          &request, on_cleared, name);
+    err = hardtack__kv__store__compare_and_swap__async(
+        ht_current(), &name->names->store, &request, on_cleared, name, NULL);
+    if (err != HT_OK) {
+        on_cleared(ht_current(), err, NULL, name);
+    }
 }
 
 /* Notifies an actor that it has lost its global name. */
@@ -407,15 +419,16 @@ static bool maybe_done(const char *error_message)
            error == HTI_KV_DONE; /* the error did not come from the store */
 }
 
-static void on_claimed(const SwapReply *reply, void *arg)
+static void
+on_claimed(ht_actor *self, ht_err err, const SwapReply *reply, void *arg)
 {
     struct name *name = arg;
     struct names *names = name->names;
     ClaimReply done = HARDTACK__KV__CLAIM_REPLY__INIT;
-    const char *error_message = "";
 
+    (void)self, (void)err;
     if (reply == NULL) {
-        ht_err err = ht_stub_error(&error_message);
+        const char *error_message = ht_reason();
 
         refuse(name, err, error_message);
         if (maybe_done(error_message)) {
@@ -475,6 +488,7 @@ static void claim(struct name *name)
     struct names *names = name->names;
     SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
     char key[HTI_KV_NAME_KEY_SIZE];
+    ht_err err;
 
     if (!make_value(name)) {
         refuse(name, HT_EFAILED, "it has no address");
@@ -491,8 +505,11 @@ static void claim(struct name *name)
     request.lease = names->lease.id;
     set_state(name, NAME_CLAIMING);
     name->lease = names->lease.id;
-    hardtack__kv__store__compare_and_swap(ht_stub_service(names->store),
-                                          &request, on_claimed, name);
+    err = hardtack__kv__store__compare_and_swap__async(
+        ht_current(), &names->store, &request, on_claimed, name, NULL);
+    if (err != HT_OK) {
+        on_claimed(ht_current(), err, NULL, name);
+    }
 }
 
 /* ---- the lease ----------------------------------------------------------- */
@@ -680,13 +697,9 @@ static ht_err on_init(ht_actor *self, void *arg)
      * it constantly. */
     ht_set_background(self, true);
     if (err == HT_OK) {
-        err = ht_stub_new(names->node, front, &hardtack__kv__store__descriptor,
-                          &names->store);
-    }
-    if (err == HT_OK) {
         /* No timeout is needed, because the front (the store's local proxy)
          * eventually completes or fails every request. */
-        ht_stub_set_timeout(names->store, HT_INFINITE);
+        names->store = (ht_dest){.ref = front, .timeout_ms = HT_INFINITE};
         names->lease.store = names->store;
         names->finder = (struct hts_kv_finder){.node = names->node,
                                                .self = self,
@@ -759,7 +772,6 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
         name_free(name);
     }
     hts_kv_finder_fini(&names->finder);
-    ht_stub_free(names->store);
     free(names);
 }
 
@@ -797,7 +809,6 @@ spawn_names_actor(ht_node *node, const ht_global_config *config, ht_ref *ret)
                    config->store != NULL ? config->store : "kv");
     err = ht_spawn(node, &spec, ret);
     if (err != HT_OK) {
-        ht_stub_free(names->store);
         free(names);
     }
     return err;
