@@ -65,7 +65,8 @@ extern "C" {
     X(HT_ENOSPC, -ENOSPC, "disk is full")                                      \
     X(HT_ENOTLEADER, -2022, "this member does not lead the group")             \
     X(HT_EUNKNOWN, -2023, "it may have been done or not")                      \
-    X(HT_ECORRUPT, -2024, "stored data is damaged")
+    X(HT_ECORRUPT, -2024, "stored data is damaged")                            \
+    X(HT_EPARTIAL, -2025, "broadcast reached only some of its targets")
 
 /** The result of a function: HT_OK, or a negative error from HT_ERR_LIST. */
 typedef enum ht_err {

@@ -139,9 +139,7 @@ HT_API void ht_method_forward(const ht_dest *to,
 
 /**
  * Sends a cast without waiting, like ht_cast_to().  Returns HT_EBUSY if there
- * is no space to queue it.  If to->all is set, HT_EBUSY means that at least one
- * target was full.  The other targets have received the cast, so retrying would
- * send them a duplicate.
+ * is no space to queue it.
  */
 HT_API HT_MUSTUSE ht_err
 ht_method_cast(ht_node *node,

@@ -251,7 +251,7 @@ TEST(test_all_members_get_it_and_none_waits_for_another)
     CHECK_OK(ht_group_join(node, "s", "g", full.ref));
     CHECK_OK(ht_group_join(node, "s", "g", roomy.ref));
     to = (ht_dest){.group = "g", .scope = "s", .all = true};
-    CHECK_ERR(ht_cast_to(node, &to, "x", NULL, 0), HT_EBUSY);
+    CHECK_ERR(ht_cast_to(node, &to, "x", NULL, 0), HT_EPARTIAL);
     send_from(&sender, "c");
     TRACER_CHECK(&roomy, "x() c() ");
     host_advance(&host, 100);

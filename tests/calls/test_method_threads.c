@@ -493,7 +493,7 @@ TEST(test_other_invalid_arguments_are_errors)
 TEST(test_a_cast_to_all_reports_a_full_member)
 {
     attach_full_desk();
-    CHECK_ERR(desk__desk__note__cast(here, &all, SLIP(1)), HT_EBUSY);
+    CHECK_ERR(desk__desk__note__cast(here, &all, SLIP(1)), HT_EPARTIAL);
     WAIT_FOR(desks[0].notes == 1 && desks[1].notes == 1);
 }
 
