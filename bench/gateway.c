@@ -33,6 +33,7 @@
 
 #include <hardtack.h>
 #include <hardtack/gateway.h>
+#include <hardtack/layer.h>
 
 #define COOKIE  "5f1d0c7f3b0f4e0ca1f0b6d2f4f6b0c8a9e3d7c1"
 #define ROUNDS  40 /* broadcasts one after the other */

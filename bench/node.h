@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 
 #include <hardtack.h>
+#include <hardtack/layer.h>
 
 #include "bench/measure.h"
 

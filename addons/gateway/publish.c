@@ -3,6 +3,7 @@
  * group.  This file does not depend on the rest of the gateway, because it is
  * also part of the test library, and because the subscribers may be on other
  * nodes. */
+#include <hardtack/call.h>
 #include <hardtack/gateway.h>
 #include <string.h>
 
@@ -35,9 +36,11 @@ ht_err ht_gateway_publish(ht_node *node,
                      : HT_EINVAL;
 
     if (err == HT_OK) {
-        (void)ht_group_cast(node, HT_GATEWAY_SCOPE, group, "HtDeliver",
-                            args.data, args.len);
+        const ht_dest to = {
+            .scope = HT_GATEWAY_SCOPE, .group = group, .all = true};
+
+        err = ht_cast_to(node, &to, "HtDeliver", args.data, args.len);
     }
     ht_args_fini(&args);
-    return err;
+    return err == HT_ENOPROC ? HT_OK : err;
 }

@@ -46,8 +46,10 @@ static void *change(const char *type)
     char group[NAME_BYTES];
 
     snprintf(group, sizeof(group), "%s-%s", type, ht_entity_id(self));
-    (void)ht_group_cast(ht_actor_node(self), HT_GATEWAY_SCOPE, group, "", NULL,
-                        0);
+    (void)!ht_cast_to(
+        ht_actor_node(self),
+        &(ht_dest){.scope = HT_GATEWAY_SCOPE, .group = group, .all = true}, "",
+        NULL, 0);
     return ht_entity_change(self);
 }
 

@@ -20,8 +20,8 @@
 static void publish(ht_actor *self, void *arg)
 {
     (void)arg;
-    (void)ht_gateway_publish(ht_actor_node(self), "fleet", "Shadow",
-                             ht_entity_state(self));
+    (void)!ht_gateway_publish(ht_actor_node(self), "fleet", "Shadow",
+                              ht_entity_state(self));
 }
 
 static ht_err remember(ht_actor *self, double celsius)

@@ -79,8 +79,9 @@ static ht_err on_line(ht_actor *self, const char *line)
     }
     if (strcmp(line, "who") != 0) {
         (void)snprintf(text, sizeof(text), "%s: %s\n", s->user, line);
-        (void)ht_group_cast(ht_actor_node(self), NULL, ROOM, "Line", text,
-                            strlen(text));
+        (void)!ht_cast_to(ht_actor_node(self),
+                          &(ht_dest){.group = ROOM, .all = true}, "Line", text,
+                          strlen(text));
     } else if (ht_call_name_async(self, NULL, PRESENCE, "Who", NULL, 0, 0,
                                   on_who, NULL, NULL) != HT_OK) {
         on_who(self, &(ht_reply){.err = HT_EBUSY}, NULL);

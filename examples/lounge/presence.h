@@ -85,15 +85,15 @@ static ht_err presence_publish(ht_actor *self)
 {
     ht_node *node = ht_actor_node(self);
     struct presence *p = ht_state(self);
-    size_t members = ht_group_members(node, NULL, PRESENCE, NULL, 0);
+    const ht_dest all = {.group = PRESENCE, .all = true};
     char *text = presence_lines(p, true);
-    size_t sent = text != NULL ? ht_group_cast(node, NULL, PRESENCE, "Put",
-                                               text, strlen(text))
-                               : 0;
+    ht_err err = text != NULL
+                     ? ht_cast_to(node, &all, "Put", text, strlen(text))
+                     : HT_ENOMEM;
 
     free(text);
     p->is_due = false;
-    return sent < members ? presence_changed(self) : HT_OK;
+    return err && err != HT_ENOPROC ? presence_changed(self) : HT_OK;
 }
 
 /* Creates or updates the entry for the sender of `msg`.  The sender is

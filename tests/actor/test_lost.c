@@ -196,8 +196,10 @@ TEST(test_a_sender_that_learns_of_the_refusal_gets_no_line)
 TEST(test_a_publication_to_a_full_subscriber_warns)
 {
     spawn_full_target(HT_REFUSE);
-    (void)ht_group_cast(node, NULL, "readers", "HtDeliver", NULL, 0);
-    transcript_expect(1, WARN, "actor=\"readers\"");
+    CHECK_ERR(ht_cast_to(node, &(ht_dest){.group = "readers", .all = true},
+                         "HtDeliver", NULL, 0),
+              HT_EBUSY);
+    transcript_expect(1, WARN, "actor=\"slow\"");
 }
 
 static void check_chosen_drops(ht_mailbox_full full)

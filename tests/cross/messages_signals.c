@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* messages_signals.c - see messages_signals.h. */
 #include "tests/cross/messages_signals.h"
+#include <hardtack/layer.h>
 
 #define FILLING_MAX (4 << 20)
 

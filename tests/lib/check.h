@@ -27,6 +27,7 @@
 #include <cmocka.h>
 
 #include <hardtack.h>
+#include <hardtack/layer.h>
 
 #define CHECK(condition)      assert_true(condition)
 #define CHECK_OK(call)        check_err_(call, HT_OK, #call, __FILE__, __LINE__)

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "tests/threads/scene.h"
+#include <hardtack/layer.h>
 
 #define TASKS 3
 

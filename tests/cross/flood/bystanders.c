@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "tests/cross/flood/flood.h"
+#include <hardtack/layer.h>
 
 #define FEW         "few"
 #define FEW_MEMBERS 3

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "tests/cross/flood/flood.h"
+#include <hardtack/layer.h>
 
 #define FLOODERS      "flooders"
 #define CROWD         "crowd"

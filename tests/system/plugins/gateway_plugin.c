@@ -9,6 +9,7 @@
 
 #include <hardtack/client.pb-c.h>
 #include <hardtack/gateway.h>
+#include <hardtack/layer.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -8,6 +8,7 @@
 #include <hardtack/plugin.h>
 #include <hardtack/wait.h>
 
+#include <hardtack/layer.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -6,6 +6,7 @@
  * with a pool, with the entities of fragile_plugin.c, and with the actor "far".
  * With the argument "far", the plugin starts only that actor. */
 #include <hardtack.h>
+#include <hardtack/layer.h>
 #include <hardtack/plugin.h>
 #include <hardtack/pool.h>
 #include <string.h>
