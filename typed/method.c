@@ -149,15 +149,23 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 static ht_err deliver_each_reply(const struct hti_pending *p,
                                  const ht_reply *gathered)
 {
+    ht_err result = gathered->err != HT_OK ? gathered->err : HT_ENOPROC;
+
     for (ht_answer one = {0}; ht_answer_next(gathered, &one);) {
         ProtobufCMessage *message = NULL;
         ht_err err = hti_pending_decode(p, &one.reply, &one, &message);
 
+        result = result != HT_OK ? err : result;
         ((each_fn)p->on_answer)(&one, err, message, p->data.arg);
         hti_codec_release(message);
     }
-    hti_note_reason(gathered->reason);
-    return gathered->err;
+    if (gathered->len == 0) {
+        hti_note_reason(gathered->reason);
+    }
+    if (gathered->len == 0 && gathered->err == HT_OK) {
+        (void)hti_failed_send_to_dest(result, p->to, p->variant);
+    }
+    return result;
 }
 
 static void on_gathered(ht_actor *self, const ht_reply *gathered, void *arg)

@@ -208,7 +208,7 @@ static void front__tested(Primes__Primes_Service *service,
     (void)service;
     out.value = sum.tested;
     out.missing = sum.missing;
-    reply(err ? NULL : &out, call);
+    reply(err && sum.missing[0] == '\0' ? NULL : &out, call);
 }
 
 static ht_err front_init(ht_actor *self, void *arg)

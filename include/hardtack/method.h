@@ -98,9 +98,9 @@ ht_method_async(ht_actor *self,
  * the actor, and `answer` is its reply, or NULL on error.  Both are valid only
  * during the callback.  on_each must not be NULL.
  *
- * Returns HT_OK even if the group is empty or every actor failed, so check
- * `err` in the callback.  If this function itself fails, the callback does not
- * run.
+ * Returns HT_OK if at least one actor has replied successfully, so check `err`
+ * in the callback.  Otherwise returns the last actor's error, or HT_ENOPROC if
+ * there was no actor to call.
  */
 HT_API HT_MUSTUSE ht_err
 ht_method_all_wait(ht_node *node,

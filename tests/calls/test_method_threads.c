@@ -542,11 +542,13 @@ TEST(test_a_call_to_all_gives_each_result_to_the_callback)
     CHECK(mixed.runs == 2 && mixed.sum == 5 && mixed.err == HT_EOVERLOAD);
     CHECK(strstr(mixed.explained, "come back later"));
 
-    CHECK_OK(
-        desk__desk__echo__all_wait(here, &all, SLIP(-1), on_each, &failed));
+    CHECK_ERR(
+        desk__desk__echo__all_wait(here, &all, SLIP(-1), on_each, &failed),
+        HT_EFAILED);
     CHECK(failed.runs == 2 && failed.errors == 2);
-    CHECK_OK(desk__desk__echo__all_wait(here, &(ht_dest){.group = "empty"},
-                                        SLIP(1), on_each, &none));
+    CHECK_ERR(desk__desk__echo__all_wait(here, &(ht_dest){.group = "empty"},
+                                         SLIP(1), on_each, &none),
+              HT_ENOPROC);
     CHECK(none.runs == 0);
 }
 
