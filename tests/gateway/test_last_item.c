@@ -32,8 +32,12 @@ static void crier__whisper(Crier__Crier_Service *service,
                            Crier__Rumour_Closure reply,
                            void *call)
 {
-    (void)reply;
-    crier__cry(service, in, NULL, call);
+    Crier__Rumour rumour = CRIER__RUMOUR__INIT;
+
+    (void)service, (void)reply;
+    rumour.quiet_text = in->loud_text;
+    CHECK_OK(ht_service_more(ht_service_call(call), &rumour.base));
+    CHECK_OK(ht_service_more(ht_service_call(call), &rumour.base));
 }
 
 static int setup(void **state)
