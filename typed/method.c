@@ -67,7 +67,7 @@ static inline ht_err request_init(struct request *r,
     r->to = to != NULL ? *to : (ht_dest){0};
     r->to.input = method->input;
     err = hti_pack_argument(&r->args, node, input);
-    return err == HT_OK ? err : refuse(err, to, method, "");
+    return err == HT_OK ? err : refuse(err, to, method, hti_pack_failure(err));
 }
 
 /* Like request_init(), but for a function that can deliver only one reply.
