@@ -58,7 +58,7 @@ HTI_RARE void hti_pending_note_error(const struct hti_pending *p,
     char fault[HTI_REPLY_FAULT_SIZE] = "";
     struct hti_failed_send *m = hti_last_failed_send();
 
-    if (reply->err == HT_OK && err == HT_EARGS) {
+    if (reply->err == HT_OK && err == HT_EPROTO) {
         hti_reply_fault(p->output, (ht_bytes){reply->data, reply->len}, fault);
     }
     if (reply->err == HT_OK &&

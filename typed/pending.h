@@ -59,6 +59,8 @@ static inline ht_err hti_pending_decode(const struct hti_pending *p,
 
     if (err == HT_OK) {
         err = hti_unpack_reply(p->node, p->output, bytes, message);
+        /* HT_EARGS would tell the caller that the call has not run. */
+        err = err == HT_EARGS ? HT_EPROTO : err;
     }
     if (HTI_MOSTLY(err == HT_OK)) {
         hti_note_reason(reply->reason);

@@ -32,7 +32,7 @@
  * fields; otherwise a NULL request fails with HT_EINVAL.
  *
  * Each function can return the same errors as the untyped function that it is
- * based on.  If a reply cannot be decoded, the error is HT_EARGS (or HT_ENOMEM
+ * based on.  If a reply cannot be decoded, the error is HT_EPROTO (or HT_ENOMEM
  * if out of memory), even though the call was executed.  Immediately after a
  * failure, you can call ht_explain() for a description, or ht_reason() for
  * the reason given by the receiver. */

@@ -266,25 +266,26 @@ TEST(test_an_unreadable_answer_is_an_error)
     Desk__Slip *answer = STALE;
 
     CHECK_ERR(desk__desk__garble__wait(here, &first, SLIP(1), &answer),
-              HT_EARGS);
+              HT_EPROTO);
     CHECK(answer == NULL);
-    CHECK_EXPLAINS(HT_EARGS, "desk0");
-    CHECK_EXPLAINS(HT_EARGS, "the call has run");
+    CHECK_EXPLAINS(HT_EPROTO, "desk0");
+    CHECK_EXPLAINS(HT_EPROTO, "the call has run");
 
-    CHECK_OK(desk__desk__garble__all_wait(here, &all, SLIP(1), on_each, &each));
-    CHECK(each.errors == 2 && each.err == HT_EARGS);
+    CHECK_ERR(desk__desk__garble__all_wait(here, &all, SLIP(1), on_each, &each),
+              HT_EPROTO);
+    CHECK(each.errors == 2 && each.err == HT_EPROTO);
 
     CHECK_OK(desk__desk__count__open(here, &first, SLIP(0), &stream));
     CHECK_ERR(desk__desk__count__next_wait(here, stream, PATIENCE_MS, &answer),
-              HT_EARGS);
-    CHECK_EXPLAINS(HT_EARGS, "Count");
+              HT_EPROTO);
+    CHECK_EXPLAINS(HT_EPROTO, "Count");
     ht_stream_close(here, stream.base);
 
     CHECK_OK(ht_attach(here, NULL, &me));
     CHECK_OK(desk__desk__garble__async(me, &first, SLIP(1), on_answer, &later,
                                        NULL));
     RUN_UNTIL(me, later.runs == 1);
-    CHECK(later.err == HT_EARGS && strstr(later.explained, "Garble"));
+    CHECK(later.err == HT_EPROTO && strstr(later.explained, "Garble"));
 }
 
 /* ---- only a function named "wait" waits --------------------------------- */
