@@ -6,13 +6,9 @@
  * The reader automatically detects which of two encodings it has been given:
  * the binary encoding described in args.c, or the Erlang terms that Erlang and
  * Elixir nodes send. */
-#include <stdatomic.h>
-#include <stdio.h>
-
 #include "actor/runtime.h"
 #include "base/data/bytes.h"
 #include "base/report/invalid.h"
-#include "base/report/log.h"
 #include "base/text/term_mark.h"
 #include "base/text/utf8.h"
 #include "typed/args_message.h"
@@ -107,32 +103,8 @@ static bool next_value(ht_reader *r, size_t min, ht_bytes *ret)
     return true;
 }
 
-/* Warns that a value of `written` bytes is being read as a number of `read`
- * bytes.  The warning normally goes to the log of this thread's node, but a
- * non-actor thread that reads a reply has no node.  Such a thread uses the
- * default log, and warns only if the value is too long, at most once per
- * process. */
-static void warn_of_width(size_t written, size_t read)
-{
-    static atomic_flag has_warned = ATOMIC_FLAG_INIT;
-    ht_node *node = hti_rt_node_of_thread();
-    struct hti_log log;
-    char why[128];
-
-    (void)snprintf(why, sizeof(why),
-                   "a value of %zu bytes is read as a number of %zu; read it "
-                   "with the type that has written it",
-                   written, read);
-    if (node != NULL) {
-        ht_log_mistake(node, "ht_reader", why);
-    } else if (written > read && !atomic_flag_test_and_set(&has_warned)) {
-        hti_log_init(&log, NULL, NULL, 0);
-        hti_log(&log, HT_LOG_WARN, "HT-INVALID", "type=ht_reader why=%s", why);
-    }
-}
-
-/* Reads an unsigned integer of `width` bytes.  If the value is longer, we log a
- * warning and ignore the extra bytes, which ractor also ignores. */
+/* Reads an unsigned integer of exactly `width` bytes.  Numbers are big-endian,
+ * so the first bytes of a wider one would be another number. */
 static uint64_t read_uint(ht_reader *r, size_t width)
 {
     ht_bytes value;
@@ -141,9 +113,9 @@ static uint64_t read_uint(ht_reader *r, size_t width)
         return 0;
     }
     if (value.len != width) {
-        warn_of_width(value.len, width);
-    }
-    if (value.len < width) {
+        ht_log_mistake(hti_rt_node_of_thread(), "ht_reader",
+                       "a number is read with another width; read it with the "
+                       "type that has written it");
         set_error(r, HT_EARGS);
         return 0;
     }
@@ -255,10 +227,12 @@ ht_vec ht_read_vec(ht_reader *r, size_t width)
     }
     IF_TERM(r, ht_vec, "a list of values that fit the vector",
             hti_term_read_vec(&terms, width));
-    if (next_value(r, 0, &value)) {
-        v.data = value.data;
-        v.count = value.len / width;
+    if (!next_value(r, 0, &value) || value.len % width != 0) {
+        set_error(r, HT_EARGS);
+        return v;
     }
+    v.data = value.data;
+    v.count = value.len / width;
     return v;
 }
 
@@ -315,7 +289,8 @@ uint64_t ht_vec_u64(const ht_vec *v, size_t i)
 int64_t ht_vec_i64(const ht_vec *v, size_t i)
 {
     uint64_t bits = element(v, i, 8);
-    uint64_t sign = v->width < 8 ? UINT64_C(1) << (8 * v->width - 1) : 0;
+    uint64_t sign =
+        v->width > 0 && v->width < 8 ? UINT64_C(1) << (8 * v->width - 1) : 0;
 
     /* Sign-extend by flipping the sign bit and then subtracting it. */
     return (int64_t)((bits ^ sign) - sign);

@@ -212,10 +212,8 @@ HT_API ht_reader ht_reader_reply(const ht_reply *reply);
 
 /**
  * These functions read and return the next argument, or return zero on error.
- * They set r->err to HT_EARGS if the argument is too short for the type, or if
- * it is an Erlang term that has the wrong type or is out of range.  Extra bytes
- * in an argument are ignored, as they are in ractor, the Rust library that
- * defines this encoding.
+ * They set r->err to HT_EARGS if the argument is not of the type's size, or if
+ * it is an Erlang term that has the wrong type or is out of range.
  */
 HT_API uint8_t ht_read_u8(ht_reader *r);
 HT_API uint16_t ht_read_u16(ht_reader *r);

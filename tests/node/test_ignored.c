@@ -519,15 +519,15 @@ IGNORED(monitor, "a monitor has fired")
     call(ref, "Nothing");
 }
 
-IGNORED(wider_number, "8 bytes is read as a number of 4")
+IGNORED(wider_number, "another width")
 {
     ht_args args = HT_ARGS_INIT;
 
     wrong ? ht_args_i64(&args, 42) : ht_args_i32(&args, 42);
-    CHECK_OK(let_read(&args));
+    CHECK_ERR(let_read(&args), wrong ? HT_EARGS : HT_OK);
 }
 
-IGNORED(narrower_number, "2 bytes is read as a number of 4")
+IGNORED(narrower_number, "another width")
 {
     ht_args args = HT_ARGS_INIT;
 
