@@ -14,6 +14,7 @@
 #include "actor/run/lifecycle.h"
 #include "actor/run/turn.h"
 #include "actor/send/lost.h"
+#include "actor/send/pause.h"
 #include "actor/send/put.h"
 #include "actor/state/spawn_info.h"
 #include "base/data/bytes.h"
@@ -54,22 +55,32 @@ HTI_RARE void hti_item_bounce(ht_node *node, struct hti_item *item)
 
 /* ---- timers -------------------------------------------------------------- */
 
-/* Sends the message of ht_send_after(), and logs it if it is refused. */
+/* Sends the message of ht_send_after(), and logs it if it is lost.  The sender
+ * can no longer be given HT_EBUSY, so a full target gets the message anyway, as
+ * it would a forwarded cast. */
 static void send_delayed(ht_node *node, struct hti_timer *t)
 {
-    ht_err err = ht_send(node, t->to, &t->msg);
+    const bool waits = hti_sender_waits;
+    struct hti_view view = {.variant = hti_bytes_of(t->msg->variant),
+                            .args = t->msg->args,
+                            .metadata = t->msg->metadata,
+                            .restriction = t->msg->item.restriction,
+                            .trace = hti_msg_trace(t->msg),
+                            .node = t->to.node,
+                            .to = t->to.pid};
+    ht_ref full;
+    ht_err err;
 
-    if (err == HT_OK) {
-        return;
+    hti_sender_waits = true; /* Do not count this attempt as a drop. */
+    err = ht_send(node, t->to, &t->msg);
+    hti_sender_waits = waits;
+    if (err == HT_EBUSY) {
+        err = hti_cast_above(node, &view, &full);
     }
-    /* A local mailbox has already counted the refusal, so count only remote
-     * targets here. */
-    node->dropped += !hti_is_local(node, t->to);
-    hti_casts_lost(node,
-                   &(struct hti_view){.node = t->to.node,
-                                      .to = t->to.pid,
-                                      .variant = hti_bytes_of(t->msg->variant)},
-                   1, err);
+    if (err != HT_OK) {
+        node->dropped += err == HT_EBUSY || !hti_is_local(node, t->to);
+        hti_casts_lost(node, &view, 1, err);
+    }
 }
 
 static ht_err timer_deliver(ht_actor *self, struct hti_timer *t)

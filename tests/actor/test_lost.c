@@ -134,14 +134,13 @@ static ht_err remind(ht_actor *self, void *arg)
     return ht_send_after(self, 10, target, &msg, NULL);
 }
 
-TEST(test_a_delayed_cast_to_a_full_actor_warns_even_after_many_info_lines)
+TEST(test_a_delayed_cast_to_a_full_actor_is_not_lost)
 {
-    lose_in_mailbox("Save", 100);
     spawn_full_target(HT_REFUSE);
     spawn_with_init(remind);
     host_advance(&host, 20);
-    transcript_expect(1, WARN, "method=\"Remind\" casts=1 actor=\"slow\"");
-    transcript_expect(1, "is full", "when_full");
+    assert_int_equal(node->dropped, 0);
+    transcript_expect_no_warning();
 }
 
 TEST(test_a_delayed_cast_to_an_ended_actor_is_info)
