@@ -598,18 +598,12 @@ ht_err restore(ht_actor *actor, const ht_saved *saved, ht_reader *in)
     return in->err;
 }
 
-template <class T, bool Launched> const ht_behavior_more *with_carry()
+template <class T, bool Launched> const ht_carry *with_carry()
 {
     static const ht_carry carry = {T::carried.kind, T::carried.version, save<T>,
                                    guard<restore<T, Launched>>};
-    static const ht_behavior_more more = [] {
-        ht_behavior_more made = {};
 
-        made.carry = &carry;
-        return made;
-    }();
-
-    return &more;
+    return &carry;
 }
 
 /* Returns the behavior for class T with the given service, creating it on first
@@ -650,7 +644,7 @@ const ht_behavior *behavior_with(const Service &service)
         made.behavior.show = show<T>;
     }
     if constexpr (is_carried<T>) {
-        made.behavior.more = with_carry<T, Launched>();
+        made.behavior.carry = with_carry<T, Launched>();
     }
     return &made.behavior;
 }

@@ -190,11 +190,10 @@ static ht_err door_restore(ht_actor *self, const ht_saved *saved, ht_reader *in)
 
 static const ht_carry door_carry = {
     .kind = "door", .version = 1, .save = door_save, .restore = door_restore};
-static const ht_behavior_more door_more = {.carry = &door_carry};
 static const ht_behavior door = {.init = door_init,
                                  .on_event = lock,
                                  .terminate = door_end,
-                                 .more = &door_more};
+                                 .carry = &door_carry};
 
 /* ---- the actor that accepts connections --------------------------------- */
 
@@ -257,9 +256,8 @@ porch_restore(ht_actor *self, const ht_saved *saved, ht_reader *in)
 
 static const ht_carry porch_carry = {
     .kind = "porch", .save = porch_save, .restore = porch_restore};
-static const ht_behavior_more porch_more = {.carry = &porch_carry};
 static const ht_behavior porch = {
-    .init = porch_init, .terminate = porch_end, .more = &porch_more};
+    .init = porch_init, .terminate = porch_end, .carry = &porch_carry};
 
 /* ---- the actor that counts how often any door has opened ----------------- */
 
@@ -292,8 +290,8 @@ tally_restore(ht_actor *self, const ht_saved *saved, ht_reader *in)
 
 static const ht_carry tally_carry = {
     .kind = "tally", .save = tally_save, .restore = tally_restore};
-static const ht_behavior_more tally_more = {.carry = &tally_carry};
-static const ht_behavior tally = {.handle = tally_handle, .more = &tally_more};
+static const ht_behavior tally = {.handle = tally_handle,
+                                  .carry = &tally_carry};
 
 /* ---- startup, which is the same for a first start and an upgrade --------- */
 

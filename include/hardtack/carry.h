@@ -12,8 +12,7 @@
  *
  *   static const ht_carry carry = {
  *       .kind = "door", .version = 1, .save = save, .restore = restore};
- *   static const ht_behavior_more more = {.carry = &carry};
- *   static const ht_behavior door = {.init = init, .more = &more};
+ *   static const ht_behavior door = {.init = init, .carry = &carry};
  *
  * The new code can receive a carried actor in two ways.  The first is for its
  * startup code to spawn an actor of the same kind, with the carried actor's

@@ -119,7 +119,7 @@ typedef struct ht_remote_spec {
      * rather than passing on bytes from a client.  A Python child then gets the
      * values of a Pydantic model exactly as they were sent.  See
      * ht_send_vouched(). */
-    uint64_t vouched;
+    bool vouched;
 } ht_remote_spec;
 
 /** The result of ht_spawn_on_async(). */

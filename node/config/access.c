@@ -194,14 +194,13 @@ static bool lists_role(const ht_access *access, const char *name)
     return false;
 }
 
-/* Checks that each entry of more->role_names refers to an existing role and has
- * a pattern that can match a node name. */
-static ht_err check_role_names(const ht_access *access,
-                               const ht_config_more *more)
+/* Checks that each entry of config->role_names refers to an existing role and
+ * has a pattern that can match a node name. */
+static ht_err check_role_names(const ht_access *access, const ht_config *config)
 {
-    for (size_t i = 0; i < more->role_names_count; i++) {
+    for (size_t i = 0; i < config->role_names_count; i++) {
         const ht_role_name *at =
-            more->role_names != NULL ? &more->role_names[i] : NULL;
+            config->role_names != NULL ? &config->role_names[i] : NULL;
 
         if (at == NULL || at->role == NULL || at->pattern == NULL) {
             return hti_start_fail(
@@ -226,13 +225,11 @@ static ht_err check_role_names(const ht_access *access,
 ht_err hti_settings_check_roles(const struct hti_settings *s,
                                 const ht_config *config)
 {
-    const ht_config_more *more = config->more;
-    ht_err err = more != NULL ? check_role_names(&config->access, more) : HT_OK;
+    ht_err err = check_role_names(&config->access, config);
 
-    for (size_t i = 0;
-         more != NULL && i < more->role_times_count && err == HT_OK; i++) {
+    for (size_t i = 0; i < config->role_times_count && err == HT_OK; i++) {
         const ht_role_times *at =
-            more->role_times != NULL ? &more->role_times[i] : NULL;
+            config->role_times != NULL ? &config->role_times[i] : NULL;
 
         if (at == NULL || at->role == NULL) {
             return hti_start_fail(HT_EINVAL,

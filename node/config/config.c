@@ -201,30 +201,6 @@ static ht_err apply_settings_tables(struct hti_settings *s)
     return err;
 }
 
-/* Replaces s->c.more with a private copy, or with a zeroed struct if it was
- * NULL. */
-static ht_err copy_more(struct hti_settings *s)
-{
-    ht_config_more *more = hti_arena_alloc(s->memory, sizeof(*more));
-    ht_err err;
-
-    if (more == NULL) {
-        return HT_ENOMEM;
-    }
-    *more = s->c.more != NULL ? *s->c.more : (ht_config_more){0};
-    more->role_times = NULL; /* the cluster keeps its own copy */
-    more->role_times_count = 0;
-    more->role_names = NULL;
-    more->role_names_count = 0;
-    s->c.more = more;
-    err = hti_settings_copy_text(s, &more->trace_proxy);
-    if (err == HT_OK) {
-        err = hti_settings_copy_text(s, &more->trace_certificate);
-    }
-    return err == HT_OK ? hti_settings_copy_text(s, &more->trace_private_key)
-                        : err;
-}
-
 ht_err hti_settings_check_times(const struct hti_settings *s,
                                 const char *kind,
                                 const char *name,
@@ -618,7 +594,6 @@ ht_err hti_settings_new(const ht_config *config,
     static ht_err (*const steps[])(struct hti_settings *) = {
         hti_settings_erlang_silence,
         apply_settings_tables,
-        copy_more,
         set_threads,
         check_tls,
         check_name,
@@ -638,6 +613,10 @@ ht_err hti_settings_new(const ht_config *config,
         return HT_ENOMEM;
     }
     s->c = *config;
+    s->c.role_times = NULL; /* the cluster keeps its own copy */
+    s->c.role_times_count = 0;
+    s->c.role_names = NULL;
+    s->c.role_names_count = 0;
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]) && err == HT_OK;
          i++) {
         err = steps[i](s);

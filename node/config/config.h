@@ -91,7 +91,7 @@ HT_MUSTUSE ht_err hti_settings_check_times(const struct hti_settings *s,
                                            const char *name,
                                            uint32_t heartbeat_ms,
                                            uint32_t silence_ms);
-/* Validates the per-role times and node name patterns in config->more. */
+/* Validates the per-role times and node name patterns in `config`. */
 HT_MUSTUSE ht_err hti_settings_check_roles(const struct hti_settings *s,
                                            const ht_config *config);
 

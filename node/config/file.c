@@ -756,7 +756,7 @@ static ht_err add_access(ht_config_file *file, ht_access *access)
     return HT_OK;
 }
 
-static ht_err add_role_times(ht_config_file *file, ht_config_more *more)
+static ht_err add_role_times(ht_config_file *file, ht_config *config)
 {
     const struct hti_role_section *role = NULL;
     ht_role_times *times = array_of(file, "role", sizeof(*times));
@@ -764,12 +764,12 @@ static ht_err add_role_times(ht_config_file *file, ht_config_more *more)
     if (times == NULL) {
         return HT_ENOMEM;
     }
-    more->role_times = NULL;
-    more->role_times_count = 0;
+    config->role_times = NULL;
+    config->role_times_count = 0;
     while ((role = ht_config_next(file, "role", role)) != NULL) {
         if (role->heartbeat_ms != 0 || role->silence_ms != 0) {
-            more->role_times = times;
-            times[more->role_times_count++] =
+            config->role_times = times;
+            times[config->role_times_count++] =
                 (ht_role_times){.role = role->role.name,
                                 .heartbeat_ms = role->heartbeat_ms,
                                 .silence_ms = role->silence_ms};
@@ -778,7 +778,7 @@ static ht_err add_role_times(ht_config_file *file, ht_config_more *more)
     return HT_OK;
 }
 
-static ht_err add_role_names(ht_config_file *file, ht_config_more *more)
+static ht_err add_role_names(ht_config_file *file, ht_config *config)
 {
     const struct hti_role_section *role = NULL;
     ht_role_name *names;
@@ -791,8 +791,8 @@ static ht_err add_role_names(ht_config_file *file, ht_config_more *more)
     if (names == NULL) {
         return HT_ENOMEM;
     }
-    more->role_names = count > 0 ? names : NULL;
-    more->role_names_count = count;
+    config->role_names = count > 0 ? names : NULL;
+    config->role_names_count = count;
     while ((role = ht_config_next(file, "role", role)) != NULL) {
         for (size_t i = 0; i < role->names_count; i++) {
             *names++ = (ht_role_name){role->role.name, role->names[i]};
@@ -807,7 +807,6 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
     const struct hti_peer_section *peer = NULL;
     /* The ht_config is the first member of struct hti_node_file. */
     ht_config *config = file->data[0];
-    ht_config_more *more = &((struct hti_node_file *)file->data[0])->more;
     ht_listener_config *listeners =
         array_of(file, "listen", sizeof(*listeners));
     ht_peer_config *peers = array_of(file, "peer", sizeof(*peers));
@@ -818,11 +817,10 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
     }
     if (listeners == NULL || peers == NULL ||
         add_access(file, &config->access) != HT_OK ||
-        add_role_times(file, more) != HT_OK ||
-        add_role_names(file, more) != HT_OK) {
+        add_role_times(file, config) != HT_OK ||
+        add_role_names(file, config) != HT_OK) {
         return hti_start_fail(HT_ENOMEM, "%s", ht_strerror(HT_ENOMEM));
     }
-    config->more = more;
     config->listeners_count = 0;
     config->peers_count = 0;
     while ((listen = ht_config_next(file, "listen", listen)) != NULL) {

@@ -274,9 +274,7 @@ static void warn_of_erlang(const struct hti_log *log, const ht_config *c)
 /* Warns if trace export settings are given without a collector.  The service
  * and resource settings are not checked.  They only describe the program, which
  * may reasonably set them whether or not its environment names a collector. */
-static void warn_of_tracing(const struct hti_log *log,
-                            const ht_config *c,
-                            const ht_config_more *more)
+static void warn_of_tracing(const struct hti_log *log, const ht_config *c)
 {
     bool has_collector =
         c->trace_collector != NULL ||
@@ -284,9 +282,8 @@ static void warn_of_tracing(const struct hti_log *log,
                         getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != NULL));
     bool is_set = c->trace_one_in != 0 || c->trace_timeout_ms != 0 ||
                   c->trace_headers_file != NULL || c->trace_ca != NULL ||
-                  more->trace_proxy != NULL ||
-                  more->trace_certificate != NULL ||
-                  more->trace_private_key != NULL;
+                  c->trace_proxy != NULL || c->trace_certificate != NULL ||
+                  c->trace_private_key != NULL;
 
     warn_if(log, is_set && !has_collector,
             "the settings for exporting traces have no effect; set "
@@ -297,7 +294,6 @@ void hti_warn_of_config(const struct hti_log *log,
                         const struct hti_settings *s,
                         const ht_config *c)
 {
-    const ht_config_more *more = c->more != NULL ? c->more : s->c.more;
     bool has_idle_cert = false;
 
     for (size_t i = 0; i < c->listeners_count; i++) {
@@ -309,8 +305,8 @@ void hti_warn_of_config(const struct hti_log *log,
             "and for optional also protocol = any");
     warn_if(log, HTI_LACKS_COUNT(c, peers));
     warn_if(log, HTI_LACKS_COUNT(c, listeners));
-    warn_if(log, HTI_LACKS_COUNT(more, role_times));
-    warn_if(log, HTI_LACKS_COUNT(more, role_names));
+    warn_if(log, HTI_LACKS_COUNT(c, role_times));
+    warn_if(log, HTI_LACKS_COUNT(c, role_names));
     warn_if(log,
             c->advertise != NULL && !hti_settings_accepts_encryption(s, ~0u),
             "advertise opens no listener; set port");
@@ -319,5 +315,5 @@ void hti_warn_of_config(const struct hti_log *log,
     warn_if(log, c->hidden && c->resume == HT_RESUME_YES,
             "resume = yes has no effect on a hidden node; set resume = always");
     warn_of_erlang(log, c);
-    warn_of_tracing(log, c, more);
+    warn_of_tracing(log, c);
 }

@@ -18,7 +18,6 @@ struct hti_node_file {
     uint32_t ready_fd; /* 0 if not set */
     unsigned log_format;
     unsigned minority;
-    ht_config_more more; /* node.more points here */
 };
 
 enum { HTI_LOG_TEXT = 1, HTI_LOG_JSON };

@@ -204,14 +204,14 @@ static ht_err check_times(const struct hti_settings *s, const ht_config *config)
  * been replaced by then, and are not rolled back. */
 static ht_err reload_roles(const struct hti_program *program,
                            struct hti_cluster *cluster,
-                           const ht_config_more *more)
+                           const ht_config *config)
 {
-    ht_err err = hti_cluster_set_role_times(cluster, more->role_times,
-                                            more->role_times_count);
+    ht_err err = hti_cluster_set_role_times(cluster, config->role_times,
+                                            config->role_times_count);
 
     if (err == HT_OK) {
-        err = hti_cluster_set_role_names(cluster, more->role_names,
-                                         more->role_names_count);
+        err = hti_cluster_set_role_names(cluster, config->role_names,
+                                         config->role_names_count);
     }
     if (err != HT_OK) {
         hti_program_log(program, HT_LOG_ERROR, "HT-NODE-RELOAD-FAILED",
@@ -244,7 +244,7 @@ ht_err hti_program_reload(struct hti_program *program)
     /* If this fails, the node logs the reason itself. */
     err = ht_node_set_access(program->node, &config->access);
     if (err == HT_OK && server->cluster != NULL) {
-        err = reload_roles(program, server->cluster, config->more);
+        err = reload_roles(program, server->cluster, config);
     }
     if (err != HT_OK) {
         ht_config_free(after);

@@ -175,9 +175,9 @@ static void read_http(struct hti_otlp_settings *s,
 
     *http = (struct hti_http_options){
         .ca = {"ca", config->trace_ca},
-        .certificate = {"certificate", config->more->trace_certificate},
-        .private_key = {"private_key", config->more->trace_private_key},
-        .proxy = config->more->trace_proxy,
+        .certificate = {"certificate", config->trace_certificate},
+        .private_key = {"private_key", config->trace_private_key},
+        .proxy = config->trace_proxy,
         .keeps_connection = true};
     if (s->url.tls && http->ca.path == NULL) {
         http->ca = file_of(EXPORTER("CERTIFICATE"));

@@ -30,7 +30,7 @@ struct hti_otlp_settings {
 };
 
 /* Fills in *settings, which must be zeroed, from `config` and the environment.
- * config->more must not be NULL.  Fails with HT_ENOMEM, HT_ECONFIG or a file
+ * Fails with HT_ENOMEM, HT_ECONFIG or a file
  * error; for the last two, ht_start_error() gives the reason.  Call
  * hti_otlp_settings_fini() even after a failure. */
 HT_MUSTUSE ht_err hti_otlp_settings_read(struct hti_otlp_settings *settings,

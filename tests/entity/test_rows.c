@@ -322,10 +322,8 @@ static ht_err unpack_deeds(const char *prefix)
 
 TEST(test_a_table_has_only_messages_of_its_type)
 {
-    static const ht_entity_type_more more = {.tables = tables};
-
     prepare_scripts(1, NULL);
-    world.type.more = &more;
+    world.type.tables = tables;
     world_start();
     CHECK_OK(run_script(put_deeds));
     CHECK_OK(unpack_deeds("deed/"));

@@ -14,18 +14,16 @@
 typedef const ProtobufCMessageDescriptor *row_type;
 
 /* Returns a declaration of one table, which stays valid during the test. */
-static const ht_entity_type_more *table(const char *name, row_type type)
+static const ht_entity_table *table(const char *name, row_type type)
 {
     static struct {
         ht_entity_table tables[2];
-        ht_entity_type_more more;
     } pool[64];
     static size_t used;
     size_t i = used++ % (sizeof(pool) / sizeof(pool[0]));
 
     pool[i].tables[0] = (ht_entity_table){.name = name, .type = type};
-    pool[i].more.tables = pool[i].tables;
-    return &pool[i].more;
+    return pool[i].tables;
 }
 
 /* ---- an entity that runs the test's functions --------------------------- */
@@ -46,13 +44,13 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 }
 
 static void
-start_with(const ht_entity_type_more *more, const char *changes, bool isolated)
+start_with(const ht_entity_table *tables, const char *changes, bool isolated)
 {
     static const ht_behavior behavior = {.handle = handle};
 
     prepare(1);
     world.type.actor.behavior = &behavior;
-    world.type.more = more;
+    world.type.tables = tables;
     world.config.changes = changes;
     world.isolated = isolated;
     world_start();
@@ -103,41 +101,41 @@ static ht_err unpack(const char *prefix)
 
 /* Upgrades the subprocess, and returns whether the new code was accepted.
  * `watched` then describes the notes that this upgrade has logged. */
-static bool upgrade(const ht_entity_type_more *more)
+static bool upgrade(const ht_entity_table *tables)
 {
     unsigned before = world.upgrades;
-    const ht_entity_type_more *running = world.type.more;
+    const ht_entity_table *running = world.type.tables;
 
     watched.lines = 0;
     world.failure[0] = '\0';
-    world.type.more = more;
+    world.type.tables = tables;
     processes_upgrade(0, (struct world_code){0});
     world_run(10000);
     CHECK((world.upgrades == before) == (world.failure[0] != '\0'));
     if (world.upgrades == before) {
-        world.type.more = running;
+        world.type.tables = running;
     }
     return world.upgrades > before;
 }
 
 /* Starts a subprocess whose entity has one reading under this key. */
-static void start_with_row(const ht_entity_type_more *more,
+static void start_with_row(const ht_entity_table *tables,
                            const char *key,
                            const char *changes)
 {
-    start_with(more, changes, true);
+    start_with(tables, changes, true);
     watch_log("HT-ENTITY-VIEWS");
     put(key, PACKED);
 }
 
 /* ---- declarations ------------------------------------------------------- */
 
-static void check_invalid(const ht_entity_type_more *more, const char *why)
+static void check_invalid(const ht_entity_table *tables, const char *why)
 {
     ht_entity_type type = world.type;
 
     type.actor.name = "other";
-    type.more = more;
+    type.tables = tables;
     world_run(1000); /* The log limits the rate of these lines. */
     watched.last[0] = '\0';
     CHECK_ERR(ht_entity_host(world_node(0), &type), HT_EINVAL);
@@ -162,17 +160,16 @@ TEST(test_invalid_declarations_are_refused)
     check_invalid(table(too_long, ROWS(reading)), "the name of a table");
     check_invalid(table("r", NULL), "a table needs a type");
     check_invalid(table("r", &nameless), "CODE_SIZE");
-    check_invalid(&(ht_entity_type_more){.tables = twice}, "the same name");
+    check_invalid(twice, "the same name");
 }
 
 TEST(test_a_declaration_may_have_no_tables)
 {
     static const ht_entity_table none[] = {{.name = NULL}};
-    static const ht_entity_type_more unset, empty = {.tables = none};
 
-    start_with_row(&unset, "r/1", "strict");
+    start_with_row(NULL, "r/1", "strict");
     CHECK_ERR(unpack("r/"), HT_EINVAL);
-    CHECK(upgrade(&empty));
+    CHECK(upgrade(none));
     CHECK_ERR(unpack("r/"), HT_EINVAL);
 }
 
@@ -223,9 +220,8 @@ TEST(test_a_page_that_reaches_into_another_table_is_not_unpacked)
         {.name = "r2", .type = ROWS(reading)},
         {.name = "w", .type = ROWS(wide)},
         {.name = NULL}};
-    static const ht_entity_type_more more = {.tables = tables};
 
-    start_with(&more, NULL, false);
+    start_with(tables, NULL, false);
     watch_log("HT-ENTITY-ROW");
     put("r/1", PACKED);
     put("r2/1", "\x08\x32");
@@ -319,9 +315,9 @@ static bool alters(row_type was, row_type next)
     struct hte_schema *a, *b;
     bool is_altered;
 
-    type.more = table("r", was);
+    type.tables = table("r", was);
     a = hte_schema_new(&type);
-    type.more = table("r", next);
+    type.tables = table("r", next);
     b = hte_schema_new(&type);
     CHECK(a != NULL && b != NULL);
     is_altered = hte_change_alters_table(&(struct hte_change){a, a, b}, "r");
@@ -392,7 +388,7 @@ TEST(test_a_node_that_restarts_with_a_changed_table_logs_one_note)
     start_with(table("r", ROWS(reading)), "strict", false);
     watch_log("HT-ENTITY-VIEWS");
     put("r/1", PACKED);
-    world.type.more = table("r", ROWS(text_unit));
+    world.type.tables = table("r", ROWS(text_unit));
     for (int restarts = 0; restarts < 2; restarts++) {
         outage(100);
         put("r/2", PACKED);

@@ -420,9 +420,8 @@ IGNORED(roles, "roles_count is 0")
 IGNORED(role_times, "role_times_count is 0")
 {
     config.access = (ht_access){.roles = &role, .roles_count = 1};
-    config.more =
-        &(ht_config_more){.role_times = &(ht_role_times){.role = role.name},
-                          .role_times_count = !wrong};
+    config.role_times = &(ht_role_times){.role = role.name};
+    config.role_times_count = !wrong;
     start();
 }
 

@@ -130,13 +130,11 @@ static ht_node *pose(ht_node *hub, size_t role, const char *name)
 TEST(test_a_role_takes_neither_the_link_of_another_nor_any_name)
 {
     ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
-    const ht_config_more more = {.role_names =
-                                     &(ht_role_name){names[0], "lock*@*"},
-                                 .role_names_count = 1};
     ht_node *hub, *lock, *successor;
     struct echo echo = {0};
 
-    config.more = &more;
+    config.role_names = &(ht_role_name){names[0], "lock*@*"};
+    config.role_names_count = 1;
     hub = node_start(&config);
     echo_spawn(hub, &echo);
     CHECK(pose(hub, 0, "store") == NULL);

@@ -406,7 +406,8 @@ TEST(test_the_times_of_roles_and_peers)
     refused(&c, HT_ECONFIG, "peer localhost:1: heartbeat must be below");
     c.peers_count = 0;
     c.access = (ht_access){&(ht_role){"edge", "none"}, .roles_count = 1};
-    c.more = &(ht_config_more){.role_times = &times, .role_times_count = 1};
+    c.role_times = &times;
+    c.role_times_count = 1;
     refused(&c, HT_ECONFIG, "there is no role");
     times.role = "edge";
     refused(&c, HT_ECONFIG, "role edge: heartbeat must be below");

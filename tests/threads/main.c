@@ -64,9 +64,8 @@ static ht_node *start_node(const struct scene *scene,
     ht_listener_config listener = {.address = is_tcp ? "127.0.0.1" : address,
                                    .port = is_tcp ? HT_PORT_ANY : 0};
     /* Counting memory would spend a seed's delays on the watchdog's loads. */
-    const ht_config_more more = {.no_heap_trim = true};
     ht_config config = {
-        .more = &more,
+        .no_heap_trim = true,
         .name = name,
         .hostname = "h",
         .listeners = &listener,

@@ -110,11 +110,9 @@ static void make_config(struct hti_child *child, const ht_config *given)
     if (at != NULL) {
         *at = '\0';
     }
-    child->more.no_heap_trim =
-        child->texts[HTI_LAUNCH_PARAMS_NO_TRIM][0] != '\0' ||
-        (given->more != NULL && given->more->no_heap_trim);
     child->config = (ht_config){
-        .more = &child->more,
+        .no_heap_trim = given->no_heap_trim ||
+                        child->texts[HTI_LAUNCH_PARAMS_NO_TRIM][0] != '\0',
         .name = child->name,
         .hostname = at != NULL ? at + 1 : NULL,
         .zone = zone[0] != '\0' ? zone : NULL,

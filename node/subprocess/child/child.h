@@ -19,7 +19,6 @@ struct hti_child {
     const char *texts[HTI_LAUNCH_PARAMS_TEXTS];
     char name[HTI_NAME_BYTES_MAX + 1]; /* the parent's name, split at the @ */
     ht_config config;                  /* used to start the node */
-    ht_config_more more;
 };
 
 /* Returns whether the next node to be started will run as a subprocess. */

@@ -141,8 +141,7 @@ static ht_err start_both(ht_node *node, const char *args)
 {
     static const ht_carry carry = {
         .kind = "quirk", .save = quirk_save, .restore = quirk_restore};
-    static const ht_behavior_more more = {.carry = &carry};
-    static const ht_behavior quirk = {.handle = quirk_handle, .more = &more};
+    static const ht_behavior quirk = {.handle = quirk_handle, .carry = &carry};
     static const ht_behavior caller = {.handle = load_handle,
                                        .on_event = on_tick};
     const ht_remote_spec far = {.kind = "quirk", .name = "quirk"};

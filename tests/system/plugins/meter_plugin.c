@@ -135,7 +135,6 @@ static ht_err start(ht_node *node, const char *args)
     static const Meter__Meter_Service service = METER__METER__INIT(meter__);
     static const ht_behavior behavior = {.handle = ht_serve,
                                          .service = &service.base};
-    static ht_entity_type_more more;
     ht_entity_type type = {.actor = {.name = "meter", .behavior = &behavior},
                            .shards = 4};
 
@@ -144,8 +143,7 @@ static ht_err start(ht_node *node, const char *args)
     if (version == NULL) {
         return HT_EINVAL;
     }
-    more.tables = version->tables;
-    type.more = more.tables[0].name != NULL ? &more : NULL;
+    type.tables = version->tables;
     return ht_entity_host(node, &type);
 }
 
