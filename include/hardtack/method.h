@@ -22,6 +22,11 @@
  *
  * Hardtack's own services have them too, for example in hardtack/kv.pb-ht.h.
  *
+ * Three more suffixes wrap functions that accept a message of any type.  `post`
+ * calls ht_entity_post(), and fills in the post's `method` and `args`.  On the
+ * server's side, `reply` calls ht_service_reply(), and `more` calls
+ * ht_service_more().
+ *
  * Only functions whose names end in "wait" can block.  If ht_may_wait() is
  * false, they send nothing and return HT_EINVAL.  The rules at the top of
  * actor.h apply.
@@ -42,12 +47,15 @@
 #include <hardtack/message.h>
 #include <hardtack/wait.h>
 
-/** Converts a typed callback to ht_method_fn.  Used by generated code. */
+/** These convert a typed callback to ht_method_fn, and a typed message to a
+ * ProtobufCMessage.  Used by generated code. */
 #ifdef __cplusplus
 #define HT_METHOD_FN(function) reinterpret_cast<ht_method_fn>(function)
+#define HT_METHOD_MESSAGE(m)   reinterpret_cast<const ProtobufCMessage *>(m)
 extern "C" {
 #else
 #define HT_METHOD_FN(function) ((ht_method_fn)(function))
+#define HT_METHOD_MESSAGE(m)   ((const ProtobufCMessage *)(m))
 #endif
 
 struct ProtobufCMethodDescriptor;

@@ -66,7 +66,9 @@ def files_in(scene, name, pattern="*.pb-*"):
 
 # ---- names
 
-CALL, CAST, STREAM = ("wait", "async", "all_wait"), ("cast", "cast_wait"), ("open", "next_wait", "next_async")
+CALL = ("wait", "async", "all_wait", "all_async", "forward", "reply", "post")
+CAST = ("cast", "cast_wait", "forward", "post")
+STREAM = ("open", "next_wait", "next_async", "forward", "more")
 C_PACKAGE = 'import "protobuf-c/protobuf-c.proto"; option (pb_c_file).c_package = "%s";'
 PROTOS = {
     "shop.proto": SHOP,
@@ -100,7 +102,7 @@ FUNCTIONS = {
     "given__lone__get": CALL, "door__knock": CALL,
     **{f"my_shop__v2__httpfront_desk__{name}": CALL for name in ("get_httppage2_go", "lower_case", "not_acast", "upload")},
     "my_shop__v2__httpfront_desk__chat": STREAM,
-    "s__get": ("wait_", "async__", "all_wait"), "s__list": STREAM,
+    "s__get": ("wait_", "async__", *CALL[2:]), "s__list": STREAM,
     **{f"s__{name}": CALL for name in ("get_async", "get__async", "get__async_", "get__method", "list__stream", "get__wait")},
 }
 
@@ -111,7 +113,7 @@ def check_types(theirs, ours):
         request, answer = re.search(rf"void {stem}\(ProtobufCService \*service,\s*const (\w+) \*input,\s*(\w+)_Closure", theirs).groups()
         for suffix in suffixes:
             parameters = re.search(rf"^{stem}__{suffix}\(([^{{]*)", ours, re.MULTILINE)[1]
-            equal(re.findall(r"(\w+) \*request", parameters), [] if suffix.startswith("next") else [request])
+            equal(re.findall(r"(\w+) \*request", parameters), [] if suffix.startswith(("next", "reply", "more")) else [request])
             equal(re.findall(r"(\w+) \*+(?:ret_)?answer", parameters), [] if suffix in (*CAST, "open") else [answer])
     equal(ours.count("static inline"), sum(map(len, FUNCTIONS.values())))
 
