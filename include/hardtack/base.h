@@ -21,6 +21,33 @@ extern "C" {
 #define HT_MUSTUSE
 #endif
 
+/* The C library tells the compiler that the address of errno never changes, but
+ * it does when a callback resumes on another thread (see actor.h).  These
+ * definitions make each use of errno look up the address again.  They are only
+ * ever inlined, so the pointer still refers to the C library's function.
+ *
+ * Defining __errno_location() covers inline code from earlier headers, such as
+ * std::stol().  The macro is needed too, because Clang merges the calls within
+ * a function before it inlines them. */
+#if defined(__GNUC__)
+#define HT_ALWAYS_INLINE                                                       \
+    extern __inline __attribute__((__gnu_inline__, __always_inline__,          \
+                                   __no_instrument_function__))
+HT_ALWAYS_INLINE int *ht_errno_location(void)
+{
+    int *(*volatile look_up)(void) = __errno_location;
+
+    return look_up();
+}
+HT_ALWAYS_INLINE int *__errno_location(void)
+{
+    return ht_errno_location();
+}
+#undef HT_ALWAYS_INLINE
+#undef errno
+#define errno (*ht_errno_location())
+#endif
+
 /* Zero every struct before you fill it in, because zero selects each member's
  * default. */
 

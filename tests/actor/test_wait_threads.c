@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Actors that wait, and mailboxes that drop, while threads race. */
+#include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/os/error_message.h"
@@ -71,6 +73,8 @@ static ht_err wander(ht_actor *self, void *arg)
         CHECK_OK(ask(self, ht_self(self).pid << 16 | i));
         CHECK_OK(ht_sleep(self, i % 64 == 0));
         moves += gettid() != thread;
+        errno = 0;
+        CHECK(strtol("99999999999999999999", NULL, 10) > 0 && errno == ERANGE);
     }
     done++;
     return HT_OK;
