@@ -74,7 +74,7 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     err = reread_security(server, access, &new_access, &keys, &tls);
     if (err == HT_OK) {
         if (access != NULL) {
-            hti_warn_of_access(&server->log, access, new_access->policy);
+            hti_warn_of_access(&server->log, access);
         } else {
             hti_warn_of_tls(&server->log, server->settings,
                             server->settings->peers,

@@ -514,14 +514,10 @@ bool hti_may_send_all(const struct hti_policy *policy,
                    ALL_METHODS);
 }
 
-/* Returns whether a rule allows `who` to send `method` to any Raft group, or
- * only to the one named `member` if that is not NULL.  Wildcards never match
- * system actors, so a rule has to name a Raft group in full, and it is enough
- * to try the names that appear in the rules. */
-static bool may_send_to_raft(const struct hti_policy *policy,
-                             const struct hti_principal *who,
-                             const char *member,
-                             const char *method)
+/* Wildcards never match system actors, so a rule has to name a Raft group in
+ * full, and it is enough to try the names that appear in the rules. */
+bool hti_may_replicate(const struct hti_policy *policy,
+                       const struct hti_principal *who)
 {
     const struct pattern key = {.stem = HTI_RAFT_PREFIX,
                                 .len = strlen(HTI_RAFT_PREFIX)};
@@ -535,27 +531,19 @@ static bool may_send_to_raft(const struct hti_policy *policy,
          i++) {
         const struct hti_object target = {.text = policy->patterns[i].stem};
 
-        if ((member == NULL || equal(member, target.text)) &&
-            hti_may(policy, who, HTI_SEND, &target, method)) {
+        if (hti_may(policy, who, HTI_SEND, &target, ALL_METHODS)) {
             return true;
         }
     }
     return false;
 }
 
-bool hti_may_host(const struct hti_policy *policy,
-                  const struct hti_principal *who,
-                  const char *member)
+/* Returns whether `who` may host entities, and thus access their records. */
+static bool may_host(const struct hti_policy *policy,
+                     const struct hti_principal *who)
 {
-    return hti_may_send_all(policy, who, HT_ENTITIES) ||
-           (who->kind != HTI_CLIENT && !denies(policy, who, NO_ENTITIES) &&
-            may_send_to_raft(policy, who, member, "HtKvWrite"));
-}
-
-bool hti_may_replicate(const struct hti_policy *policy,
-                       const struct hti_principal *who)
-{
-    return may_send_to_raft(policy, who, NULL, ALL_METHODS);
+    return hti_may_send_all(policy, who, HT_ENTITIES) &&
+           !denies(policy, who, NO_ENTITIES);
 }
 
 uint8_t hti_policy_restriction(const struct hti_policy *policy,
@@ -567,7 +555,7 @@ uint8_t hti_policy_restriction(const struct hti_policy *policy,
     if (!hti_may(policy, who, who->kind == HTI_CLIENT ? HTI_SEND : HTI_ADMIN,
                  &admin, ALL_METHODS)) {
         bits |= HT_RESTRICT_ADMIN;
-        bits |= hti_may_host(policy, who, NULL) ? 0 : HT_RESTRICT_RECORDS;
+        bits |= may_host(policy, who) ? 0 : HT_RESTRICT_RECORDS;
     }
     bits |=
         hti_policy_peer(policy, who) != HTI_MAY_ALL ? HT_RESTRICT_TARGETS : 0;

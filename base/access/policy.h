@@ -45,7 +45,7 @@
  * user. */
 #define HTI_DENY_USER "deny user"
 /* A rule with this target prevents a node from hosting entities, and thus from
- * accessing their records, even though it may write to the store. */
+ * accessing their records, whatever its other rules allow. */
 #define HTI_DENY_ENTITIES "deny entities"
 /* The prefix of the actor names of Raft group members, including the members of
  * a store. */
@@ -165,12 +165,6 @@ extern const uint32_t hti_no_wildcards[1];
 bool hti_may_send_all(const struct hti_policy *policy,
                       const struct hti_principal *who,
                       const char *name);
-/* Returns whether `who` may host entities in a store, and thus access their
- * records.  `member` selects the store by the actor name that all of its Raft
- * members share.  If it is NULL, any store will do. */
-bool hti_may_host(const struct hti_policy *policy,
-                  const struct hti_principal *who,
-                  const char *member);
 /* Returns whether a rule allows `who` to invoke every method of at least one
  * Raft group. */
 bool hti_may_replicate(const struct hti_policy *policy,

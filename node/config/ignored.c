@@ -118,20 +118,6 @@ bool hti_pattern_can_match(const char *peer)
             (at != peer && at[1] != '\0' && strchr(at + 1, '@') == NULL));
 }
 
-/* Returns whether the nodes covered by `rule` may host entities merely because
- * they may write to a store.  The rule's author may have meant to grant access
- * only to the store. */
-static bool hosts_implicitly(const struct hti_policy *policy,
-                             const ht_rule *rule)
-{
-    const struct hti_principal who = {
-        .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
-        .name = rule->role != NULL ? rule->role : rule->peer};
-
-    return hti_may_host(policy, &who, NULL) &&
-           !hti_may_send_all(policy, &who, HT_ENTITIES);
-}
-
 /* Returns whether some name might match both patterns.  Only the text before
  * the first * and after the last * is compared, so a true result is not
  * conclusive. */
@@ -201,9 +187,7 @@ static bool names_a_node(const ht_rule *rule)
 }
 
 /* Returns the warning to log about `rule`, or NULL if the rule looks fine. */
-static const char *rule_warning(const ht_access *access,
-                                const struct hti_policy *policy,
-                                const ht_rule *rule)
+static const char *rule_warning(const ht_access *access, const ht_rule *rule)
 {
     if (rule->peer != NULL && !hti_pattern_can_match(rule->peer)) {
         return "peer matches no node, so the rule restricts nobody; write one "
@@ -213,20 +197,13 @@ static const char *rule_warning(const ht_access *access,
         return "the targets only deny, so these nodes may do nothing; "
                "add the targets that they need";
     }
-    if (names_a_node(rule)) {
-        return "a target NODE@HOST:NAME grants nothing to a node; write NAME "
-               "in the rules of the node that has the actor";
-    }
-    return hosts_implicitly(policy, rule)
-               ? "these nodes may write to a store, and so may read and change "
-                 "all its entities; add " HTI_DENY_ENTITIES
-                 ", or send " HT_ENTITIES " if they host entities"
+    return names_a_node(rule)
+               ? "a target NODE@HOST:NAME grants nothing to a node; write NAME "
+                 "in the rules of the node that has the actor"
                : NULL;
 }
 
-void hti_warn_of_access(const struct hti_log *log,
-                        const ht_access *access,
-                        const struct hti_policy *policy)
+void hti_warn_of_access(const struct hti_log *log, const ht_access *access)
 {
     const char *warned[LINES_MAX], *reasons[LINES_MAX];
     unsigned lines = 0;
@@ -238,7 +215,7 @@ void hti_warn_of_access(const struct hti_log *log,
          i++) {
         const ht_rule *rule = &access->rules[i];
         const char *whom = rule->role != NULL ? rule->role : rule->peer;
-        const char *why = rule_warning(access, policy, rule);
+        const char *why = rule_warning(access, rule);
 
         /* Suppress duplicate warnings, which arise because an [allow] section
          * produces one rule per target. */

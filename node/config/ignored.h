@@ -31,10 +31,7 @@ void hti_warn_of_masks(const struct hti_log *log,
 /* Returns whether the pattern `peer` could match some node name.  In a pattern,
  * * matches any text. */
 bool hti_pattern_can_match(const char *peer);
-/* Warns about roles and rules that probably do not do what was intended.
- * `policy` must have been built from `access`. */
-void hti_warn_of_access(const struct hti_log *log,
-                        const ht_access *access,
-                        const struct hti_policy *policy);
+/* Warns about roles and rules that probably do not do what was intended. */
+void hti_warn_of_access(const struct hti_log *log, const ht_access *access);
 
 #endif /* HTI_NODE_CONFIG_IGNORED_H */

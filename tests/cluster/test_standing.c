@@ -73,7 +73,7 @@ TEST(test_the_rules_of_a_role_decide_what_it_gets_and_is)
          false},
         {{WRITE, "deny entities"}, false, false, false, false},
         {{"join group:kv scope=hardtack.kv", "*"}, false, true, false, false},
-        {{WRITE, "*"}, false, false, true, true},
+        {{WRITE, "*"}, false, false, false, false},
         {{"send hardtack.entities", "*"}, false, false, true, true},
         {{"hardtack.raft.kv", "deny entities"}, true, true, false, true},
         {{"hardtack.raft.other", "deny entities"}, false, false, false, true},

@@ -434,26 +434,6 @@ IGNORED(target_with_a_node, "grants nothing")
     CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, &rule, 1}));
 }
 
-static void write_and(const char *target)
-{
-    const ht_rule rules[] = {
-        {role.name, .target = "send hardtack.raft.kv method=HtKvWrite"},
-        {role.name, .target = target}};
-
-    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 2}));
-}
-
-IGNORED(writer_that_is_no_host, "add deny entities")
-{
-    write_and(wrong ? "deny user" : "deny entities");
-}
-
-IGNORED(writer_that_is_a_host, "or send " HT_ENTITIES)
-{
-    write_and(wrong ? "send " HT_ENTITIES " method=HtRequest"
-                    : "send " HT_ENTITIES);
-}
-
 static void
 deny_and_allow(const char *denied, const char *peer, const char *target)
 {
