@@ -546,6 +546,16 @@ static bool may_host(const struct hti_policy *policy,
            !denies(policy, who, NO_ENTITIES);
 }
 
+/* Returns whether `who` may send on behalf of a user.  A web client may,
+ * because its gateway takes the user from a token that it has verified. */
+static bool may_name_users(const struct hti_policy *policy,
+                           const struct hti_principal *who)
+{
+    return who->kind == HTI_CLIENT ||
+           (hti_may_send_all(policy, who, HTI_SYSTEM_PREFIX "users") &&
+            !denies(policy, who, NO_USER));
+}
+
 uint8_t hti_policy_restriction(const struct hti_policy *policy,
                                const struct hti_principal *who)
 {
@@ -559,7 +569,7 @@ uint8_t hti_policy_restriction(const struct hti_policy *policy,
     }
     bits |=
         hti_policy_peer(policy, who) != HTI_MAY_ALL ? HT_RESTRICT_TARGETS : 0;
-    bits |= denies(policy, who, NO_USER) ? HT_RESTRICT_USER : 0;
+    bits |= may_name_users(policy, who) ? 0 : HT_RESTRICT_USER;
     return (uint8_t)bits;
 }
 

@@ -185,12 +185,12 @@ static ht_err call_for_ann(ht_node *edge)
     return err;
 }
 
-TEST(test_a_rule_denies_the_right_to_name_a_user)
+TEST(test_only_a_rule_gives_the_right_to_name_a_user)
 {
     const ht_rule own[] = {
         {names[0], .target = "echo"},
         {names[1], .target = "echo"},
-        {names[0], .target = "deny user"},
+        {names[1], .target = "send hardtack.users"},
         {names[1], .target = "deny user"},
     };
     ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
