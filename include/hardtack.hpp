@@ -264,8 +264,12 @@ struct caught {
             text = e.what();
         } catch (...) {
         }
+        /* A gateway hides a reason that begins with these words. */
+        std::snprintf(reason, sizeof(reason), "%s%s",
+                      expected ? "" : "uncaught exception: ", text);
     }
 
+    char reason[512];
     ht_err code = HT_EFAILED;
     const char *text = "an exception that is no std::exception";
     bool expected = false;
@@ -278,12 +282,12 @@ inline void answer(ht_actor *actor, ht_call call) noexcept
     const caught e;
 
     if (call.id != 0) {
-        ht_reply_error(actor, call, e.code, e.text);
+        ht_reply_error(actor, call, e.code, e.reason);
     } else if (e.expected) {
         ht_cast_fail(actor, e.code, e.text, "CXX-EXCEPTION");
     }
     if (!e.expected) {
-        ht_actor_fail(actor, e.text);
+        ht_actor_fail(actor, e.reason);
     }
 }
 
@@ -294,7 +298,7 @@ inline ht_err report(ht_actor *actor) noexcept
     const caught e;
 
     if (actor != nullptr) {
-        ht_actor_fail(actor, e.text);
+        ht_actor_fail(actor, e.reason);
     } else {
         std::fprintf(stderr, "hardtack: a callback has thrown: %s\n", e.text);
     }

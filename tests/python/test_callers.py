@@ -97,8 +97,8 @@ class Callers(Pair):
 
         self.assertIn('"rum"', await asyncio.to_thread(post, "/call/cart/g/AddItem", {"name": "rum"}))
         failure = await asyncio.to_thread(post, "/call/cart/g/AddItem", {"name": "rum", "count": 5})
-        self.assertIn("the cart is full", failure)
-        self.assertNotIn("shop.py", failure)
+        self.assertIn("an internal error", failure)
+        self.assertNotIn("the cart is full", failure)
 
     async def test_lists_and_maps_are_the_same_in_every_form(self):
         tags = [{"key": "to", "value": "a"}, {"key": "to", "value": "b"}]
