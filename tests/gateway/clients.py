@@ -37,7 +37,7 @@ def pair(scene, *args):
     a = scene.node("a", "--load", scene.plugin("calculator"),
                    "--load", scene.plugin("gateway"), port=scene.reserve_port())
     b = scene.node("b", "--connect", a.address(), "--gateway-port", "any",
-                   "--gateway-public", PUBLIC, *args)
+                   "--gateway-public", PUBLIC + ", hardtack.metrics", *args)
     b.sees(a)
     return a, b
 

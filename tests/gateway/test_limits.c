@@ -51,7 +51,7 @@ TEST(test_connections_of_an_address)
     web_close(&w);
     WAIT_FOR(web_ask(gate.port, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n",
                      answer, sizeof(answer)) == 200);
-    WAIT_FOR(METRIC("connections") == 2);
+    WAIT_FOR(METRIC("connections") == 1);
     assert_true(METRIC("connections_refused_total{reason=\"address\"}") >= 1);
     web_close(&x);
     gate_stop(&gate);
@@ -438,7 +438,8 @@ TEST(test_requests_whose_answers_nobody_reads)
 {
     static const char request[] =
         "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n";
-    ht_gateway_config config = {.queued_bytes_max = 32 * 1024};
+    ht_gateway_config config = {.queued_bytes_max = 32 * 1024,
+                                .dashboard = HT_DASHBOARD_LOCAL};
     int small = 4096;
     struct web w;
     size_t sent = 0;

@@ -6,6 +6,7 @@
 
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
+#include "addons/view/metrics.h"
 
 /* ---- a gateway ---------------------------------------------------------- */
 
@@ -96,13 +97,12 @@ char *gate_token(char *path)
 unsigned long gate_metric(struct gate *gate, const char *name)
 {
     static char text[65536];
-    char line[200], *at;
+    size_t len;
+    char line[200], *at, *page = htv_metrics_text(gate->node, &len);
 
-    /* A gateway at its limit has not seen yet that somebody left. */
-    WAIT_FOR(web_ask(gate->port,
-                     "GET /metrics HTTP/1.1\r\nHost: localhost\r\n"
-                     "Connection: close\r\n\r\n",
-                     text, sizeof(text)) == 200);
+    assert_non_null(page);
+    snprintf(text, sizeof(text), "%s", page);
+    free(page);
     snprintf(line, sizeof(line), "\n%s ", name);
     at = strstr(text, line);
     if (at == NULL) {
