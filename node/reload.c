@@ -75,10 +75,6 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     if (err == HT_OK) {
         if (access != NULL) {
             hti_warn_of_access(&server->log, access);
-        } else {
-            hti_warn_of_tls(&server->log, server->settings,
-                            server->settings->peers,
-                            server->settings->peers_count);
         }
         install_credentials(server, new_access, keys, tls);
         hti_log(&server->log, HT_LOG_INFO, "HT-NODE-RELOAD",

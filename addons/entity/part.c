@@ -45,6 +45,7 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     }
     if (bypasses_store(file)) {
         hte_warn_of_unused_store(node);
+        return HT_ECONFIG;
     }
     return ht_entity_start(node, ht_config_get(file, &ht_entity_part));
 }

@@ -57,7 +57,6 @@ const ht_setting hte_settings[] = {
          "strict or warn.  `check` refuses code that would misread the states, "
          "and warns about other risky changes.  `strict` refuses those changes "
          "too, but allows a rollback unless it would remove one of a "
-         "subprocess's entity types.  `warn` only warns, and refuses nothing.  "
-         "Any other value is treated as `check`, and the node logs a warning."},
+         "subprocess's entity types.  `warn` only warns, and refuses nothing."},
     {HTI_END_OF_OWN_SECTION},
 };

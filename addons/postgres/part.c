@@ -185,10 +185,12 @@ ht_err htp_part_check(ht_node *node, const ht_config_file *file)
         for (size_t i = 0; err == HT_OK && i < at->types_count; i++) {
             err = assign(node, at, at->types[i]);
         }
-        hti_warn_if(node, "postgres", err == HT_OK && !is_used(file, at),
-                    "a section [postgres] has no effect; set its types, or "
-                    "name it in postgres of [kv]");
-        if (err == HT_OK && is_used(file, at)) {
+        if (err == HT_OK && !is_used(file, at)) {
+            err = fail(at, HT_ECONFIG, NULL,
+                       "nothing is stored there; set its types, name it in "
+                       "postgres of [kv], or remove it");
+        }
+        if (err == HT_OK) {
             err = check_password(at);
         }
     }

@@ -109,6 +109,13 @@ static ht_err check_rule(const struct hti_settings *settings,
         return hti_start_fail(HT_ECONFIG, "there is no role \"%s\"",
                               rule->role);
     }
+    if (rule->peer != NULL && !hti_pattern_can_match(rule->peer)) {
+        return hti_start_fail(
+            HT_ECONFIG,
+            "peer \"%s\" matches no node, so the rule restricts nobody; write "
+            "one NAME@HOST in each rule",
+            rule->peer);
+    }
     if (rule->peer != NULL && settings->c.tls_cert_file == NULL) {
         return hti_start_fail(
             HT_ECONFIG,

@@ -562,6 +562,10 @@ ht_err hti_settings_keys(const struct hti_settings *settings,
     if (err == HT_OK) {
         err = check_cookie_owners(&accepted);
     }
+    if (err == HT_OK && !settings->c.weak_cookie) {
+        err = hti_settings_check_foreign(settings, "ractor", ractor,
+                                         accepted.cookies, accepted.count);
+    }
     if (err == HT_OK) {
         err = build_keyring(settings, &accepted, ractor, old, ret_keys);
     }

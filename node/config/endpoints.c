@@ -182,6 +182,11 @@ static ht_err add_peer(struct hti_settings *s, const ht_peer_config *from)
             "peer %s is dialled with tls, and tls_cert_file is not set",
             to->address);
     }
+    if (to->encryption == HT_ENCRYPT_NONE && to->server_name != NULL) {
+        return hti_start_fail(HT_ECONFIG,
+                              "peer %s: server_name needs encryption = tls",
+                              to->address);
+    }
     s->needs_cookie = s->needs_cookie || !address.is_erlang;
     s->peers_count++;
     if (hti_settings_copy_text(s, &to->address) != HT_OK ||

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/data/bytes.h"
 #include "base/text/ip.h"
 #include "base/text/node_name.h"
 #include "node/config/internal.h"
@@ -132,26 +133,27 @@ ht_err hti_settings_add_erlang(struct hti_settings *s)
     return err == HT_OK && s->c.erlang_port != 0 ? add_listener(s) : err;
 }
 
-/* Rejects an Erlang cookie that is also a Hardtack cookie.  Unless weak_cookie
- * is set, also rejects one that is too short. */
-static ht_err check_cookie(const struct hti_settings *s,
-                           ht_bytes cookie,
-                           const ht_bytes *hardtack,
-                           size_t hardtack_count)
+ht_err hti_settings_check_foreign(const struct hti_settings *s,
+                                  const char *kind,
+                                  const struct hti_cookies *cookies,
+                                  const ht_bytes *hardtack,
+                                  size_t hardtack_count)
 {
-    for (size_t i = 0; i < hardtack_count; i++) {
-        if (hardtack[i].len == cookie.len &&
-            memcmp(hardtack[i].data, cookie.data, cookie.len) == 0) {
-            return hti_start_fail(
-                HT_ECONFIG,
-                "the Erlang cookie must differ from those of Hardtack nodes");
+    for (size_t i = 0; i < cookies->count; i++) {
+        for (size_t k = 0; k < hardtack_count; k++) {
+            if (hti_bytes_equal(hardtack[k], cookies->at[i])) {
+                return hti_start_fail(
+                    HT_ECONFIG,
+                    "the %s cookie must differ from those of Hardtack nodes",
+                    kind);
+            }
         }
-    }
-    if (cookie.len < COOKIE_BYTES_MIN && !s->c.weak_cookie) {
-        return hti_start_fail(HT_ECONFIG,
-                              "the Erlang cookie is weak: it has fewer than %d "
-                              "characters; weak_cookie accepts it",
-                              COOKIE_BYTES_MIN);
+        if (cookies->at[i].len < COOKIE_BYTES_MIN && !s->c.weak_cookie) {
+            return hti_start_fail(HT_ECONFIG,
+                                  "the %s cookie is weak: it has fewer than %d "
+                                  "characters; weak_cookie accepts it",
+                                  kind, COOKIE_BYTES_MIN);
+        }
     }
     return HT_OK;
 }
@@ -169,8 +171,9 @@ ht_err hti_settings_erlang_keys(const struct hti_settings *s,
                      ? hti_cookies_read(file, HTI_COOKIES_FOREIGN, &read)
                      : HT_OK;
 
-    for (size_t i = 0; i < cookies->count && err == HT_OK; i++) {
-        err = check_cookie(s, cookies->at[i], hardtack, hardtack_count);
+    if (err == HT_OK) {
+        err = hti_settings_check_foreign(s, "Erlang", cookies, hardtack,
+                                         hardtack_count);
     }
     if (err == HT_OK && cookies->count > 0) {
         err = hti_keyring_set_erlang(keys, cookies->at, cookies->count);

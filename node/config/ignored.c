@@ -54,26 +54,6 @@ static bool no_listener_uses_certificate(const struct hti_settings *s)
            !hti_settings_accepts_encryption(s, TLS_BIT);
 }
 
-void hti_warn_of_tls(const struct hti_log *log,
-                     const struct hti_settings *s,
-                     const ht_peer_config *peers,
-                     size_t count)
-{
-    bool is_used =
-        s->c.encryption == HT_ENCRYPT_TLS || uses_certificate(s, peers, count);
-    bool has_idle_name = false;
-
-    for (size_t i = 0; i < count; i++) {
-        has_idle_name |= peers[i].server_name != NULL &&
-                         encryption_of(s, &peers[i]) == HT_ENCRYPT_NONE;
-    }
-    warn_if(log, no_listener_uses_certificate(s) && !is_used,
-            "tls_cert_file is set, but no listener asks its peers for a "
-            "certificate; set encryption = tls");
-    warn_if(log, has_idle_name,
-            "server_name of a peer has no effect; set encryption = tls");
-}
-
 void hti_warn_of_masks(const struct hti_log *log,
                        const struct hti_settings *s,
                        const ht_config *c)
@@ -91,16 +71,31 @@ void hti_warn_of_masks(const struct hti_log *log,
             "means the cookie; write HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)");
 }
 
-static bool ignores_client_cert(const struct hti_settings *s,
-                                const ht_listener_config *l)
+static ht_err refuse_if(bool is_wrong, const char *why)
 {
-    unsigned mask =
-        l->encryption != 0 ? l->encryption : HT_ENCRYPT_BIT(s->c.encryption);
-    ht_protocol protocol = l->protocol != 0 ? l->protocol : s->c.protocol;
+    return is_wrong ? hti_start_fail(HT_ECONFIG, "%s", why) : HT_OK;
+}
 
-    return l->client_cert != 0 && ((mask & TLS_BIT) == 0 ||
-                                   (l->client_cert == HT_CLIENT_CERT_OPTIONAL &&
-                                    protocol != HT_PROTOCOL_ANY));
+ht_err hti_check_certificate_use(const struct hti_settings *s,
+                                 const ht_config *c)
+{
+    ht_err err = refuse_if(c->encryption == HT_ENCRYPT_DEFAULT &&
+                               no_listener_uses_certificate(s) &&
+                               !uses_certificate(s, c->peers, c->peers_count),
+                           "tls_cert_file is set, but no listener asks its "
+                           "peers for a certificate; set encryption = tls, or "
+                           "encryption = cookie if that is meant");
+
+    for (size_t i = 0; i < c->listeners_count && err == HT_OK; i++) {
+        const ht_listener_config *l = &c->listeners[i];
+        unsigned mask = l->encryption != 0 ? l->encryption
+                                           : HT_ENCRYPT_BIT(s->c.encryption);
+
+        err = refuse_if(
+            l->client_cert == HT_CLIENT_CERT_REQUIRED && (mask & TLS_BIT) == 0,
+            "a listener with client_cert = required needs encryption = tls");
+    }
+    return err;
 }
 
 /* ---- rules -------------------------------------------------------------- */
@@ -189,10 +184,6 @@ static bool names_a_node(const ht_rule *rule)
 /* Returns the warning to log about `rule`, or NULL if the rule looks fine. */
 static const char *rule_warning(const ht_access *access, const ht_rule *rule)
 {
-    if (rule->peer != NULL && !hti_pattern_can_match(rule->peer)) {
-        return "peer matches no node, so the rule restricts nobody; write one "
-               "NAME@HOST in each rule";
-    }
     if (leaves_no_rights(access, rule)) {
         return "the targets only deny, so these nodes may do nothing; "
                "add the targets that they need";
@@ -271,15 +262,6 @@ void hti_warn_of_config(const struct hti_log *log,
                         const struct hti_settings *s,
                         const ht_config *c)
 {
-    bool has_idle_cert = false;
-
-    for (size_t i = 0; i < c->listeners_count; i++) {
-        has_idle_cert |= ignores_client_cert(s, &c->listeners[i]);
-    }
-    hti_warn_of_tls(log, s, c->peers, c->peers_count);
-    warn_if(log, has_idle_cert,
-            "client_cert of a listener has no effect; set encryption = tls, "
-            "and for optional also protocol = any");
     warn_if(log, HTI_LACKS_COUNT(c, peers));
     warn_if(log, HTI_LACKS_COUNT(c, listeners));
     warn_if(log, HTI_LACKS_COUNT(c, role_times));

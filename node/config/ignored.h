@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ignored.h - logs warnings about node settings that have no effect, or that
- * give less protection than they appear to.  A node with such settings still
- * starts.  The arguments must already have been validated (config.h).
+/* ignored.h - logs warnings about node settings that have no effect.  A node
+ * with such settings still starts, unless they appear to give a protection. The
+ * arguments must already have been validated (config.h).
  *
  * Thread: any. */
 #ifndef HTI_NODE_CONFIG_IGNORED_H
@@ -14,12 +14,10 @@
 void hti_warn_of_config(const struct hti_log *log,
                         const struct hti_settings *s,
                         const ht_config *config);
-/* Warns about an unused certificate, or a peer's unused server_name.  These
- * checks are also part of hti_warn_of_config(). */
-void hti_warn_of_tls(const struct hti_log *log,
-                     const struct hti_settings *s,
-                     const ht_peer_config *peers,
-                     size_t count);
+/* Returns HT_ECONFIG if `config` reads as if peers needed a certificate,
+ * although they do not. */
+HT_MUSTUSE ht_err hti_check_certificate_use(const struct hti_settings *s,
+                                            const ht_config *config);
 /* Warns if a listener's encryption mask appears to have been set to
  * HT_ENCRYPT_TLS instead of HT_ENCRYPT_BIT(HT_ENCRYPT_TLS), leaving the node
  * with a certificate that no listener uses.  The mistaken value equals the bit

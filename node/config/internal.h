@@ -35,6 +35,14 @@ HT_MUSTUSE ht_err hti_settings_add_erlang(struct hti_settings *s);
  * the user set silence_ms, so call this before the other defaults are filled
  * in. */
 HT_MUSTUSE ht_err hti_settings_erlang_silence(struct hti_settings *s);
+/* Rejects a cookie for Erlang or ractor nodes that is also a Hardtack cookie,
+ * or that is too short without weak_cookie.  `kind` names those nodes in the
+ * error message. */
+HT_MUSTUSE ht_err hti_settings_check_foreign(const struct hti_settings *s,
+                                             const char *kind,
+                                             const struct hti_cookies *cookies,
+                                             const ht_bytes *hardtack,
+                                             size_t hardtack_count);
 /* Adds the Erlang cookies to `keys`.  They must differ from the node's Hardtack
  * cookies, which are passed in `hardtack`. */
 HT_MUSTUSE ht_err hti_settings_erlang_keys(const struct hti_settings *s,

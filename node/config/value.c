@@ -481,27 +481,23 @@ static ht_err check_policy(struct hti_config_value *value, const char *plain)
 
 /* ---- any value ---------------------------------------------------------- */
 
-/* Warns if a setting whose only keyword is "none" has a value that looks like
- * some other keyword.  Such a value is valid but misleading: "off" becomes the
- * name of a socket, and "strict" is a policy that browsers ignore. */
-static void
-check_keyword(struct hti_config_value *value, enum kind kind, const char *text)
+/* Rejects a path that looks like a keyword, in a setting whose only keyword is
+ * "none".  Otherwise "off" would become the name of a socket. */
+static ht_err check_keyword(struct hti_config_value *value, const char *text)
 {
-    const char *form = value->setting->value;
     char copy[32];
     const char *word;
 
-    if (kind != POLICY && (kind != PATH || strstr(form, "| none") == NULL)) {
-        return;
-    }
     (void)snprintf(copy, sizeof(copy), "%s", text);
     word = unquote(copy);
-    if (strcmp(word, "none") != 0 &&
-        hti_word("none off no false on yes true default strict", word,
-                 strlen(word)) != 0) {
-        note(value, word, "this is taken as a %s; the only keyword is none",
-             kind == PATH ? "path" : "policy, which browsers ignore");
-    }
+    return strstr(value->setting->value, "| none") != NULL &&
+                   strcmp(word, "none") != 0 &&
+                   hti_word("none off no false disabled 0 on yes true default",
+                            word, strlen(word)) != 0
+               ? refuse(value, word,
+                        "the only keyword is none; begin a path of this name "
+                        "with \"./\"")
+               : HT_OK;
 }
 
 /* Stores a value in its setting's field.  The kind of setting determines
@@ -513,7 +509,9 @@ store(struct hti_config_value *value, char *literal, char *plain, void *base)
     const ht_setting *setting = value->setting;
     enum kind kind = kind_of(value->section, setting);
     char *field = (char *)base + setting->at;
-    ht_err err = kind == POLICY ? check_policy(value, plain) : HT_OK;
+    ht_err err = kind == POLICY ? check_policy(value, plain)
+                 : kind == PATH ? check_keyword(value, plain)
+                                : HT_OK;
 
     if (err != HT_OK) {
         return err;
@@ -534,7 +532,6 @@ store(struct hti_config_value *value, char *literal, char *plain, void *base)
     if (kind == FREE || kind == LITERAL) {
         return store_text(value, literal, field);
     }
-    check_keyword(value, kind, plain);
     if (kind == PATH || has_path(plain)) {
         return store_path(value, literal, plain, kind != PATH, field);
     }

@@ -199,20 +199,18 @@ TEST(test_a_literal_path_that_exists_wins)
     CHECK(chdir(before) == 0 && rmdir(scratch) == 0);
 }
 
-TEST(test_a_word_that_looks_like_a_keyword_gets_a_warning)
+TEST(test_a_word_that_looks_like_a_keyword_is_refused)
 {
     static const char socket[] = "[node]\nadmin_socket = ";
     static const char policy[] = "[gateway]\npage_policy = ";
-    static const char *const wrong[] = {"off", "strict", "None", "\"off\"",
+    static const char *const wrong[] = {"off", "disabled", "None", "\"off\"",
                                         "no # comment"};
     static const char *const right[] = {"none", "\"none\"", "./off", "sandbox",
                                         "\"default-src 'self'\""};
 
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        CHECK_OK(parse(socket, wrong[i]));
-        CHECK(warns("taken as a path; the only keyword is none"));
-        CHECK_OK(parse(policy, wrong[i]));
-        CHECK(warns("taken as a policy"));
+        CHECK_ERR(parse(socket, wrong[i]), HT_ECONFIG);
+        assert_non_null(strstr(ht_start_error(), "the only keyword is none"));
     }
     for (size_t i = 0; i < sizeof(right) / sizeof(right[0]); i++) {
         CHECK_OK(parse(socket, right[i]));

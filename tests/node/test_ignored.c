@@ -38,6 +38,7 @@ static ht_role role;
 static ht_listener_config listener;
 static ht_config config;
 static ht_node *node;
+static ht_err start_err;
 
 static int setup(void **state)
 {
@@ -91,7 +92,21 @@ static unsigned count_warnings(void (*row)(bool), bool wrong, const char *text)
     TEST(test_##name)                                                          \
     {                                                                          \
         assert_int_equal(count_warnings(row_##name, true, warning), 1);        \
+        CHECK_OK(start_err);                                                   \
         assert_int_equal(count_warnings(row_##name, false, ""), 0);            \
+        CHECK_OK(start_err);                                                   \
+    }                                                                          \
+    static void row_##name(bool wrong)
+
+#define REFUSED(name, error)                                                   \
+    static void row_##name(bool wrong);                                        \
+    TEST(test_##name)                                                          \
+    {                                                                          \
+        (void)count_warnings(row_##name, true, "");                            \
+        CHECK_ERR(start_err, HT_ECONFIG);                                      \
+        assert_non_null(strstr(ht_start_error(), error));                      \
+        assert_int_equal(count_warnings(row_##name, false, ""), 0);            \
+        CHECK_OK(start_err);                                                   \
     }                                                                          \
     static void row_##name(bool wrong)
 
@@ -99,7 +114,8 @@ static unsigned count_warnings(void (*row)(bool), bool wrong, const char *text)
 
 static ht_node *start(void)
 {
-    node = node_start(&config);
+    start_err = ht_node_start(&config, &node);
+    node = start_err == HT_OK ? node : NULL;
     return node;
 }
 
@@ -257,21 +273,21 @@ static void check_file(ht_err (*check)(ht_node *, const ht_config_file *),
 
 /* ---- ht_config ----------------------------------------------------------- */
 
-IGNORED(certificate, "no listener asks")
+REFUSED(certificate, "no listener asks")
 {
     use_files(&config, &files);
-    config.encryption = wrong ? HT_ENCRYPT_COOKIE : HT_ENCRYPT_TLS;
+    config.encryption = wrong ? HT_ENCRYPT_DEFAULT : HT_ENCRYPT_COOKIE;
     start();
 }
 
-IGNORED(certificate_for_dialling, "no listener asks")
+REFUSED(certificate_for_dialling, "no listener asks")
 {
     use_files(&config, &files);
     listener.encryption = HT_ENCRYPT_BIT(HT_ENCRYPT_COOKIE);
     start_with_peer((ht_peer_config){.encryption = wrong ? 0 : HT_ENCRYPT_TLS});
 }
 
-IGNORED(certificate_of_a_client, "no listener asks")
+REFUSED(certificate_of_a_client, "no listener asks")
 {
     use_files(&config, &files);
     config.listeners = wrong ? &listener : NULL;
@@ -279,7 +295,7 @@ IGNORED(certificate_of_a_client, "no listener asks")
     start();
 }
 
-IGNORED(certificate_for_erlang, "no listener asks")
+REFUSED(certificate_for_erlang, "no listener asks")
 {
     use_files(&config, &files);
     config.erlang_cookie = OTHER_COOKIE;
@@ -295,7 +311,7 @@ IGNORED(mask, "write HT_ENCRYPT_BIT")
     start();
 }
 
-IGNORED(client_cert, "client_cert of")
+REFUSED(client_cert, "client_cert = required")
 {
     listener.client_cert = HT_CLIENT_CERT_REQUIRED;
     if (!wrong) {
@@ -304,15 +320,7 @@ IGNORED(client_cert, "client_cert of")
     start();
 }
 
-IGNORED(optional_cert, "client_cert of")
-{
-    use_tls();
-    listener.client_cert = HT_CLIENT_CERT_OPTIONAL;
-    listener.protocol = wrong ? 0 : HT_PROTOCOL_ANY;
-    start();
-}
-
-IGNORED(server_name, "server_name of")
+REFUSED(server_name, "server_name needs")
 {
     start_with_peer((ht_peer_config){
         .server_name = "b", .encryption = wrong ? HT_ENCRYPT_NONE : 0});
@@ -386,22 +394,22 @@ IGNORED(tracing, "set trace_collector")
 
 /* ---- ht_access ----------------------------------------------------------- */
 
-IGNORED(two_peers, "matches no node")
+REFUSED(two_peers, "matches no node")
 {
     start_with_rule(wrong ? "b@h, c@h" : "b@h", 1);
 }
 
-IGNORED(peer_without_host, "matches no node")
+REFUSED(peer_without_host, "matches no node")
 {
     start_with_rule(wrong ? "b" : "b@*", 1);
 }
 
-IGNORED(peer_with_port, "matches no node")
+REFUSED(peer_with_port, "matches no node")
 {
     start_with_rule(wrong ? "b@h:4697" : "*", 1);
 }
 
-IGNORED(two_patterns, "matches no node")
+REFUSED(two_patterns, "matches no node")
 {
     start_with_rule(wrong ? "b-*, c-*" : "b-*", 1);
 }

@@ -13,8 +13,8 @@ from harness.scenarios import scenarios_of
 from .build import build, is_built_with
 from .items import Program, ProgramTest, ScenarioTest
 
-# EVERYWHERE(x) of tests/subprocess/places.h and IGNORED(x, ...) of tests/node/test_ignored.c define TEST(test_x).  tests/age has the rows.
-C_TEST = re.compile(r"^(?:(?:TEST|TEST_WITH|ROW|WEB_ROW)\(\s*|(EVERYWHERE|IGNORED)\()(\w+).*?^}", re.MULTILINE | re.DOTALL)
+# EVERYWHERE(x) of tests/subprocess/places.h and IGNORED(x, ...) and REFUSED(x, ...) of tests/node/test_ignored.c define TEST(test_x).  tests/age has the rows.
+C_TEST = re.compile(r"^(?:(?:TEST|TEST_WITH|ROW|WEB_ROW)\(\s*|(EVERYWHERE|IGNORED|REFUSED)\()(\w+).*?^}", re.MULTILINE | re.DOTALL)
 HAS_SCENARIOS = re.compile(r"^(@(named_)?scenario\b|(table\.)?add_(cells|scenarios)\()", re.MULTILINE)
 MUST_LOAD_FIRST = r"-fsanitize=\S*(address|thread)"
 # Each simulation runs so many seeds, unless SIM_SEEDS is set.
