@@ -351,12 +351,13 @@ TEST(test_a_peer_has_the_rights_of_its_pattern)
     CHECK_ERR(err, HT_EDENIED);
     ht_node_free(peer);
 
-    /* No rule holds for a peer that is dialled by the cookie alone. */
+    /* No rule could hold for a peer that is dialled by the cookie alone. */
     config = node_config("p19", HT_ENCRYPT_COOKIE, &log_);
     peer = node_start(&config);
-    CHECK_OK(
+    CHECK_ERR(
         ht_connect_wait(hub, node_address(peer, address),
-                        &(ht_connect_opts){.encryption = HT_ENCRYPT_COOKIE}));
+                        &(ht_connect_opts){.encryption = HT_ENCRYPT_COOKIE}),
+        HT_EDENIED);
     log_expect(&log_, "HT-NODE-UNRESTRICTED", "p19@localhost");
     ht_node_free(peer);
     ht_node_free(hub);
