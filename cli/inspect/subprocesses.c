@@ -35,7 +35,7 @@ struct node {
 
 static struct subprocesses {
     struct cli cli;
-    bool all, strict, check;
+    bool all, strict, force, check;
     struct node *nodes; /* nodes[0] is the node that we are connected to */
     size_t count, capacity;
     bool out_of_memory;
@@ -508,7 +508,7 @@ static int upgrade(struct subprocesses *in)
         if (in->nodes[done].list != NULL) {
             code =
                 change(in, &in->nodes[done],
-                       in->strict ? "UpgradeStrictly" : "Upgrade", "upgraded");
+                       in->force ? "Upgrade" : "UpgradeStrictly", "upgraded");
         }
     }
     while (code != EXIT_OK && done-- > 0) {
@@ -599,7 +599,12 @@ static const ht_setting upgrade_options[] = {
     {.name = "strict",
      CLI_OPTION(BOOL, subprocesses, strict),
      .help = "Fail, and keep the old process, if an actor that is meant to "
-             "survive the upgrade cannot be carried over to the new process."},
+             "survive the upgrade cannot be carried over to the new process.  "
+             "This is the default."},
+    {.name = "force",
+     CLI_OPTION(BOOL, subprocesses, force),
+     .help = "Upgrade even if such an actor is lost, for example because it "
+             "hangs."},
     {.name = "check",
      CLI_OPTION(BOOL, subprocesses, check),
      .help = "Do a dry run: check whether the new code is compatible with the "

@@ -184,7 +184,7 @@ def a_save_hangs(scene):
     node, port = start(scene, "save-hangs")
     client = Client(scene, port).begin()
     install(scene, 2)
-    result = node.run("upgrade", "shop")
+    result = node.run("upgrade", "shop", "--force")
     contains(result.out, "; carried 3 actors and 2 descriptors")
     contains(result.err, "1 actor was not carried: the save of quirk has not returned within 2 s")
     client.finish()
@@ -212,7 +212,7 @@ def the_old_process_crashes_while_it_saves(scene):
     """Envoy 33216 and 7468: the new process must not depend on the old one."""
     node, port = start(scene, "save-crashes")
     install(scene, 2)
-    contains(node.run("upgrade", "shop").err, "the old process has ended while it saved them")
+    contains(node.run("upgrade", "shop", "--force").err, "the old process has ended while it saved them")
     Client(scene, port).begin().finish()
     node.stop()
 
