@@ -418,7 +418,10 @@ static int cast_to_group(struct message *in,
     request.all = true;
     code = message_ask(in, &request, &reply);
     if (code == EXIT_OK) {
-        *count += ((const Hardtack__Admin__CastReply *)(void *)reply)->count;
+        const Hardtack__Admin__CastReply *sent = (const void *)reply;
+
+        *count += sent->count;
+        code = sent->error[0] != '\0' ? cli_fail("%s", sent->reason) : EXIT_OK;
     }
     protobuf_c_message_free_unpacked(reply, NULL);
     return code;

@@ -50,8 +50,8 @@ void gw_subscriptions_recheck(struct gw_client *client);
 bool gw_subscription_table_tick(struct gw_loop *loop, uint64_t now_ms);
 
 /* Sends a client's message to all subscribers of a group, on all nodes.
- * Returns the number of fan-out actors that accepted it. */
-size_t gw_publish(struct gw_client *client,
+ * Returns the errors of ht_cast_to(), except that for a full subscriber. */
+ht_err gw_publish(struct gw_client *client,
                   const char *group,
                   const struct gw_message *in);
 
