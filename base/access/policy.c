@@ -556,6 +556,26 @@ static bool may_name_users(const struct hti_policy *policy,
             !denies(policy, who, NO_USER));
 }
 
+/* Returns whether `who` is a node that may announce at least one global name.
+ */
+static bool may_hold_names(const struct hti_policy *policy,
+                           const struct hti_principal *who)
+{
+    for (size_t i = 0; who->kind != HTI_CLIENT && policy != NULL &&
+                       i < policy->patterns_count;
+         i++) {
+        const struct pattern *at = &policy->patterns[i];
+
+        if (equal(at->scope, HT_GLOBAL_SCOPE) &&
+            hti_may(policy, who, HTI_JOIN,
+                    &(struct hti_object){.text = at->stem, .scope = at->scope},
+                    NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint8_t hti_policy_restriction(const struct hti_policy *policy,
                                const struct hti_principal *who)
 {
@@ -565,7 +585,10 @@ uint8_t hti_policy_restriction(const struct hti_policy *policy,
     if (!hti_may(policy, who, who->kind == HTI_CLIENT ? HTI_SEND : HTI_ADMIN,
                  &admin, ALL_METHODS)) {
         bits |= HT_RESTRICT_ADMIN;
-        bits |= may_host(policy, who) ? 0 : HT_RESTRICT_RECORDS;
+        if (!may_host(policy, who)) {
+            bits |= HT_RESTRICT_RECORDS;
+            bits |= may_hold_names(policy, who) ? 0 : HT_RESTRICT_NAMES;
+        }
     }
     bits |=
         hti_policy_peer(policy, who) != HTI_MAY_ALL ? HT_RESTRICT_TARGETS : 0;

@@ -18,12 +18,14 @@
  * prefix that covers other keys as well as records is allowed, and the code
  * that builds the reply must then filter out the records. */
 bool hts_kv_guard_ask(struct hts_kv *kv, const Ask *ask);
-/* Returns whether a restricted caller may run this command.  Sets *ret_by_state
- * if the verdict depends on the current state: the command deletes keys that it
+/* Returns whether a restricted caller may run this command.  With
+ * `keeps_names`, it may not change global names either.  Sets *ret_by_state if
+ * the verdict depends on the current state: the command deletes keys that it
  * does not name, and is allowed only because none of them belongs to an entity.
  * A member that is lagging could be wrong about that. */
 bool hts_kv_guard_command(struct hts_kv *kv,
                           const Command *command,
+                          bool keeps_names,
                           bool *ret_by_state);
 
 #endif /* HTI_KV_MEMBER_GUARD_H */
