@@ -91,6 +91,9 @@ HT_MUSTUSE ht_err hti_settings_check_times(const struct hti_settings *s,
                                            const char *name,
                                            uint32_t heartbeat_ms,
                                            uint32_t silence_ms);
+/* Checks that a node with these settings can dial `peer`. */
+HT_MUSTUSE ht_err hti_settings_check_peer(const struct hti_settings *s,
+                                          const ht_peer_config *peer);
 /* Validates the per-role times and node name patterns in `config`. */
 HT_MUSTUSE ht_err hti_settings_check_roles(const struct hti_settings *s,
                                            const ht_config *config);

@@ -6,6 +6,7 @@
 
 #include "base/report/setting.h"
 #include "base/text/ip.h"
+#include "base/text/node_name.h"
 #include "node/config/internal.h"
 #include "node/config/table.h"
 
@@ -145,49 +146,62 @@ ht_err hti_settings_add_listeners(struct hti_settings *s)
 
 /* ---- peers -------------------------------------------------------------- */
 
-/* Validates a peer, fills in its defaults, and appends it to s->peers. */
-static ht_err add_peer(struct hti_settings *s, const ht_peer_config *from)
+ht_err hti_settings_check_peer(const struct hti_settings *s,
+                               const ht_peer_config *peer)
 {
-    struct hti_peer_section section = {.set = *from};
-    ht_peer_config *to = &s->peers[s->peers_count];
+    struct hti_peer_section section = {.set = *peer};
     struct hti_address address;
+    ht_encryption encryption;
     const char *wrong;
     ht_err err;
 
-    *to = *from;
-    if (to->address == NULL) {
+    if (peer->address == NULL) {
         return hti_start_fail(HT_ECONFIG, "a peer has no address");
     }
-    if (hti_address_parse(to->address, &address, &wrong) != HT_OK) {
-        return hti_start_fail(HT_ECONFIG, "peer %s: %s", to->address, wrong);
+    if (hti_address_parse(peer->address, &address, &wrong) != HT_OK) {
+        return hti_start_fail(HT_ECONFIG, "peer %s: %s", peer->address, wrong);
     }
     err = hti_settings_check(hti_peer_settings, &section, sizeof(section));
     if (err == HT_OK) {
-        err = hti_settings_check_dial(s, to->address, to->encryption);
+        err = hti_settings_check_dial(s, peer->address, peer->encryption);
     }
     if (err == HT_OK) {
-        err = hti_settings_check_times(s, "peer", to->address, to->heartbeat_ms,
-                                       to->silence_ms);
+        err = hti_settings_check_times(s, "peer", peer->address,
+                                       peer->heartbeat_ms, peer->silence_ms);
     }
     if (err != HT_OK) {
         return err;
     }
+    encryption = hti_settings_encryption(s, peer->address, peer->encryption);
+    if (encryption == HT_ENCRYPT_TLS && s->c.tls_cert_file == NULL) {
+        return hti_start_fail(
+            HT_ECONFIG,
+            "peer %s is dialled with tls, and tls_cert_file is not set",
+            peer->address);
+    }
+    if (encryption == HT_ENCRYPT_NONE && peer->server_name != NULL) {
+        return hti_start_fail(HT_ECONFIG,
+                              "peer %s: server_name needs encryption = tls",
+                              peer->address);
+    }
+    return HT_OK;
+}
+
+/* Validates a peer, fills in its defaults, and appends it to s->peers. */
+static ht_err add_peer(struct hti_settings *s, const ht_peer_config *from)
+{
+    ht_peer_config *to = &s->peers[s->peers_count];
+    ht_err err = hti_settings_check_peer(s, from);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    *to = *from;
     to->encryption = hti_settings_encryption(s, to->address, to->encryption);
     if (to->protocol == HT_PROTOCOL_DEFAULT) {
         to->protocol = s->c.protocol;
     }
-    if (to->encryption == HT_ENCRYPT_TLS && s->c.tls_cert_file == NULL) {
-        return hti_start_fail(
-            HT_ECONFIG,
-            "peer %s is dialled with tls, and tls_cert_file is not set",
-            to->address);
-    }
-    if (to->encryption == HT_ENCRYPT_NONE && to->server_name != NULL) {
-        return hti_start_fail(HT_ECONFIG,
-                              "peer %s: server_name needs encryption = tls",
-                              to->address);
-    }
-    s->needs_cookie = s->needs_cookie || !address.is_erlang;
+    s->needs_cookie = s->needs_cookie || !hti_is_erlang_address(to->address);
     s->peers_count++;
     if (hti_settings_copy_text(s, &to->address) != HT_OK ||
         hti_settings_copy_text(s, &to->name) != HT_OK ||

@@ -183,18 +183,18 @@ void hti_program_warn(const struct hti_program *program)
     }
 }
 
-/* Validates the new configuration's roles, and the heartbeat and silence times
- * of its peers, before anything is changed.  Otherwise a peer with invalid
- * times would be disconnected, and adding it back would then fail. */
-static ht_err check_times(const struct hti_settings *s, const ht_config *config)
+/* Validates the new configuration's roles and peers before anything is changed.
+ * Otherwise an invalid peer would be disconnected, and adding it back would
+ * then fail. */
+static ht_err check(const struct hti_server *server, const ht_config *config)
 {
-    ht_err err = hti_settings_check_roles(s, config);
+    ht_err err = hti_settings_check_roles(server->settings, config);
 
-    for (size_t i = 0; i < config->peers_count && err == HT_OK; i++) {
-        const ht_peer_config *peer = &config->peers[i];
-
-        err = hti_settings_check_times(s, "peer", peer->address,
-                                       peer->heartbeat_ms, peer->silence_ms);
+    /* The peers of a subprocess belong to its parent. */
+    for (size_t i = 0;
+         server->child == NULL && i < config->peers_count && err == HT_OK;
+         i++) {
+        err = hti_settings_check_peer(server->settings, &config->peers[i]);
     }
     return err;
 }
@@ -231,7 +231,7 @@ ht_err hti_program_reload(struct hti_program *program)
 
     if (err == HT_OK) {
         err = ht_config_node(after, &config);
-        err = err == HT_OK ? check_times(server->settings, config) : err;
+        err = err == HT_OK ? check(server, config) : err;
         if (err != HT_OK) {
             ht_config_free(after);
         }
