@@ -128,7 +128,7 @@ int kv_del(void *in)
                                 : HARDTACK__KV__DEL_REQUEST__WHAT_KEY;
         request.key =
             (char *)(kv->prefix != NULL ? kv->prefix : kv->cli.arguments[0]);
-        request.want_previous = kv->previous && kv->prefix == NULL;
+        request.want_previous = kv->previous;
         request.as_text = kv->cli.client.json;
         request.request = kv_request_id(kv);
         code = kv_call(kv, "Del", &request.base, true, &message);
