@@ -403,6 +403,7 @@ TEST(test_who_may_reach_what)
 {
     struct config c =
         parse_ok("[node]\nname = a\n[role edge]\ncookie_file = /edge\n"
+                 "names = *\n"
                  "[allow edge]\nrole = edge\ntargets = calc, send hardtack.kv "
                  "method=Get\n[allow ops]\npeer = ops-*@*\ntargets = admin\n");
 

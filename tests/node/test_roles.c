@@ -233,7 +233,9 @@ TEST(test_the_setting_deny_user_is_that_rule)
     CHECK_OK(ht_config_load(NULL, NULL, &file));
     CHECK_OK(ht_config_set(file, "node", "name", "hub"));
     CHECK_OK(ht_config_set(file, "role gateway", "cookie_file", "a"));
+    CHECK_OK(ht_config_set(file, "role gateway", "names", "*"));
     CHECK_OK(ht_config_set(file, "role device", "cookie_file", "b"));
+    CHECK_OK(ht_config_set(file, "role device", "names", "*"));
     CHECK_OK(ht_config_set(file, "role device", "deny_user", "yes"));
     CHECK_OK(ht_config_node(file, &config));
     assert_int_equal(config->access.rules_count, 1);

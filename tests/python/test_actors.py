@@ -605,7 +605,7 @@ class Nodes(Case):
         cookie = folder() / "edge"
         await run(CLI, "cookie", "-o", cookie)
         server = await self.node(
-            role={"edge": {"cookie_file": cookie}},
+            role={"edge": {"cookie_file": cookie, "names": "*"}},
             allow={"edge": {"role": "edge", "targets": "send probe, send hardtack.python"}},
         )
         server.spawn(Probe(), name="probe")

@@ -88,7 +88,7 @@ class Roles(Case):
         """Returns a node with a role, which may send to the first of the two porters that it also returns."""
         cookie = folder() / "cookie"
         await run(CLI, "cookie", "-o", cookie)
-        core = await self.node(role={"edge": {"cookie_file": cookie, **role}}, allow={"edge": {"role": "edge", "targets": "send front, send hardtack.users"}})
+        core = await self.node(role={"edge": {"cookie_file": cookie, "names": "*", **role}}, allow={"edge": {"role": "edge", "targets": "send front, send hardtack.users"}})
         porters = [core.spawn(Porter(), name=name) for name in ("front", "back")]
         return await self.node(cookie_file=cookie, peers=[address(core)]), *porters
 

@@ -14,11 +14,13 @@ from harness.store import FAST, Network, Store
 LARGE = "0123456789" * 70000  # It takes three pieces.
 ROLES = """
 [role reader]
+names = *
 cookie_file = reader
 [allow reader]
 role = reader
 targets = see group:* scope=hardtack.kv, send hardtack.kv, send hardtack.raft.kv
 [role keeper]
+names = *
 cookie_file = keeper
 [allow keeper]
 role = keeper

@@ -28,7 +28,7 @@ def a_role_has_its_own_times(scene):
 
     def settings(times):
         return scene.write("hub.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n[limits]\nheartbeat = 1h\nsilence = 3h\n"
-                                       f"[role device]\ncookie_file = {edge}\n{times}")
+                                       f"[role device]\nnames = *\ncookie_file = {edge}\n{times}")
 
     hub = scene.node("hub", config=settings(""))
     settings("heartbeat = 4h\n")

@@ -133,7 +133,7 @@ def named_cluster(scene):
 MISTAKES = {
     "[node]\nthreads = many": "threads",
     "[peer b]\naddress = b:port": "b:port",
-    "[role edge]\ncookie_file = absent": "absent",
+    "[role edge]\nnames = *\ncookie_file = absent": "absent",
     "[kv]\ndirectory = kv\nmembers = a@test, b": "not a node's name",
     "[kv]\ndirectory = kv\nheartbeat = 1s\nelection = 2s": "3 heartbeats",
     "[kv]\npostgres = main": "[postgres LABEL]",

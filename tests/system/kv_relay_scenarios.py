@@ -8,6 +8,7 @@ from harness.store import FAST, Store
 
 ROLE = """
 [role edge]
+names = *
 cookie_file = edge-cookie
 [allow edge]
 role = edge

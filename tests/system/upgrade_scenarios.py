@@ -396,7 +396,7 @@ def all_nodes(scene):
 def only_an_administrator_may_upgrade(scene):
     guest = scene.path("guest")
     scene.run("cookie", "-o", guest)
-    node = start(scene, more=f"[role guest]\ncookie_file = {guest}\n"
+    node = start(scene, more=f"[role guest]\nnames = *\ncookie_file = {guest}\n"
                  "[allow guests]\nrole = guest\ntargets = hardtack.subprocesses\n")
     for command in ("upgrade", "rollback"):
         result = scene.run(command, "shop", "-t", "30s", "--node", node.address(), "--cookie-file", guest, code=1)
