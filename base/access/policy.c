@@ -556,6 +556,12 @@ static bool may_name_users(const struct hti_policy *policy,
             !denies(policy, who, NO_USER));
 }
 
+bool hti_policy_decides_users(const struct hti_policy *policy,
+                              const struct hti_principal *who)
+{
+    return may_name_users(policy, who) || denies(policy, who, NO_USER);
+}
+
 /* Returns whether `who` is a node that may announce at least one global name.
  */
 static bool may_hold_names(const struct hti_policy *policy,

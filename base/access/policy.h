@@ -169,6 +169,9 @@ bool hti_may_send_all(const struct hti_policy *policy,
  * Raft group. */
 bool hti_may_replicate(const struct hti_policy *policy,
                        const struct hti_principal *who);
+/* Returns whether a rule either allows or forbids `who` to name a user. */
+bool hti_policy_decides_users(const struct hti_policy *policy,
+                              const struct hti_principal *who);
 /* Returns the HT_RESTRICT_* flags that apply to every message from `who`. */
 uint8_t hti_policy_restriction(const struct hti_policy *policy,
                                const struct hti_principal *who);

@@ -137,6 +137,25 @@ static ht_err check_rule(const struct hti_settings *settings,
     return HT_OK;
 }
 
+/* Rejects rules that do not say whether their nodes may name users.  Neither
+ * default is safe: one lets a device act as any user, and the other drops the
+ * casts of a gateway's users after the gateway has accepted them. */
+static ht_err check_users(const struct hti_policy *policy, const ht_rule *rule)
+{
+    const struct hti_principal who = {
+        .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
+        .name = rule->role != NULL ? rule->role : rule->peer};
+
+    return (rule->role != NULL && is_built_in(rule->role)) ||
+                   hti_policy_decides_users(policy, &who)
+               ? HT_OK
+               : hti_start_fail(HT_ECONFIG,
+                                "the rules for %s need the target `send "
+                                "hardtack.users` if those nodes run a gateway "
+                                "or host entities, and otherwise `deny user`",
+                                who.name);
+}
+
 /* Validates the rules and compiles them into access->policy. */
 static ht_err add_rules(const struct hti_settings *settings,
                         struct hti_access *access,
@@ -157,6 +176,9 @@ static ht_err add_rules(const struct hti_settings *settings,
         err = hti_policy_new(rules, from->rules_count, &access->policy, why,
                              sizeof(why));
         err = err == HT_OK ? err : hti_start_fail(err, "%s", why);
+    }
+    for (size_t i = 0; i < from->rules_count && err == HT_OK; i++) {
+        err = check_users(access->policy, &from->rules[i]);
     }
     free(rules);
     return err;

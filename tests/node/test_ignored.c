@@ -136,11 +136,11 @@ static void start_with_peer(ht_peer_config peer)
 
 static void start_with_rule(const char *peer, size_t count)
 {
-    static ht_rule rule = {.target = "echo"};
+    static ht_rule rules[] = {{.target = "echo"}, {.target = "deny user"}};
 
     use_tls();
-    rule.peer = peer;
-    config.access = (ht_access){.rules = &rule, .rules_count = count};
+    rules[0].peer = rules[1].peer = peer;
+    config.access = (ht_access){.rules = rules, .rules_count = 2 * count};
     start();
 }
 
@@ -435,21 +435,23 @@ IGNORED(role_times, "role_times_count is 0")
 
 IGNORED(target_with_a_node, "grants nothing")
 {
-    const ht_rule rule = {role.name, .target = wrong
-                                                   ? "send b@h:echo method=Echo"
-                                                   : "send cart/ann@h:1"};
+    const ht_rule rules[] = {
+        {role.name,
+         .target = wrong ? "send b@h:echo method=Echo" : "send cart/ann@h:1"},
+        {role.name, .target = "deny user"}};
 
-    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, &rule, 1}));
+    CHECK_OK(ht_node_set_access(start(), &(ht_access){&role, 1, rules, 2}));
 }
 
 static void
 deny_and_allow(const char *denied, const char *peer, const char *target)
 {
     const ht_rule rules[] = {{.peer = denied, .target = "deny user"},
-                             {.peer = peer, .target = target}};
+                             {.peer = peer, .target = target},
+                             {.peer = peer, .target = "deny user"}};
 
     use_tls();
-    CHECK_OK(ht_node_set_access(start(), &(ht_access){NULL, 0, rules, 2}));
+    CHECK_OK(ht_node_set_access(start(), &(ht_access){NULL, 0, rules, 3}));
 }
 
 IGNORED(only_deny_user_for_a_peer, "may do nothing")

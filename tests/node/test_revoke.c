@@ -444,7 +444,8 @@ TEST(test_a_removed_cluster_cookie_holds_until_a_restart)
  * Only the role "edge" may call it. */
 static void start_with_roles(struct ca *by, struct member *files[2])
 {
-    static const ht_rule rule = {"edge", .target = "echo"};
+    static const ht_rule rules[] = {{"edge", .target = "echo"},
+                                    {"edge", .target = "deny user"}};
     static ht_role roles[2];
 
     prepare(by);
@@ -453,7 +454,7 @@ static void start_with_roles(struct ca *by, struct member *files[2])
         roles[i] = (ht_role){i == 0 ? "edge" : "guest", files[i]->cookie};
         write_file(files[i]->cookie, i == 0 ? OTHER_COOKIE : NEW_COOKIE, 0600);
     }
-    hub->config.access = (ht_access){roles, 2, &rule, 1};
+    hub->config.access = (ht_access){roles, 2, rules, 2};
     start(hub);
 }
 

@@ -17,7 +17,7 @@
 static struct log log_ = LOG_INIT;
 static char names[ROLES][8];
 static ht_role roles[ROLES];
-static ht_rule rules[ROLES];
+static ht_rule rules[2 * ROLES]; /* two for each role */
 static char *dir;
 
 /* A role's name is also its cookie.  Those with an even number may send to
@@ -29,7 +29,9 @@ static int write_roles(void **state)
     for (size_t i = 0; i < ROLES; i++) {
         snprintf(names[i], sizeof names[i], "r%04zu", i);
         roles[i] = (ht_role){names[i], temp_path(dir, names[i])};
-        rules[i] = (ht_rule){names[i], .target = i % 2 == 0 ? "echo" : "other"};
+        rules[2 * i] =
+            (ht_rule){names[i], .target = i % 2 == 0 ? "echo" : "other"};
+        rules[2 * i + 1] = (ht_rule){names[i], .target = "deny user"};
         write_file(roles[i].cookie_file, names[i], 0600);
     }
     return 0;
@@ -53,7 +55,7 @@ static ht_config hub_config(ht_encryption encryption, size_t count)
     ht_config config = node_config("hub", encryption, &log_);
 
     config.weak_cookie = true;
-    config.access = (ht_access){roles, count, rules, count};
+    config.access = (ht_access){roles, count, rules, 2 * count};
     return config;
 }
 
@@ -154,14 +156,15 @@ TEST(test_a_prefix_of_ref_opens_no_actor_without_a_name)
 
     for (size_t i = 0; i < 3; i++) {
         const ht_rule own[] = {{names[0], .target = targets[i]},
-                               {names[0], .target = "echo"}};
+                               {names[0], .target = "echo"},
+                               {names[0], .target = "deny user"}};
         ht_config config = hub_config(HT_ENCRYPT_COOKIE, 1);
         struct echo echo = {0};
         ht_node *hub, *edge;
         ht_reply reply;
         ht_ref ref;
 
-        config.access = (ht_access){roles, 1, own, 2};
+        config.access = (ht_access){roles, 1, own, 3};
         hub = node_start(&config);
         echo_spawn(hub, &echo);
         CHECK_OK(ht_spawn(hub, &(ht_actor_spec){.behavior = &mute}, &ref));
@@ -189,6 +192,7 @@ TEST(test_only_a_rule_gives_the_right_to_name_a_user)
 {
     const ht_rule own[] = {
         {names[0], .target = "echo"},
+        {names[0], .target = "deny user"},
         {names[1], .target = "echo"},
         {names[1], .target = "send hardtack.users"},
         {names[1], .target = "deny user"},
@@ -198,6 +202,9 @@ TEST(test_only_a_rule_gives_the_right_to_name_a_user)
     struct echo echo = {0};
 
     config.access = (ht_access){roles, 2, own, 3};
+    CHECK_ERR(ht_node_start(&config, &hub), HT_ECONFIG);
+    CHECK(strstr(ht_start_error(), "the rules for r0001 need") != NULL);
+    config.access.rules_count = 4;
     hub = node_start(&config);
     echo_spawn(hub, &echo);
     device = edge_start(hub, HT_ENCRYPT_COOKIE, 0);
@@ -216,7 +223,7 @@ TEST(test_only_a_rule_gives_the_right_to_name_a_user)
     CHECK_OK(call_echo(device));
     assert_int_equal(echo.casts, 0);
 
-    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, 2, own, 4}));
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, 2, own, 5}));
     CHECK(call_for_ann(gateway) != HT_OK);
     WAIT_FOR(call_echo(gateway) == HT_OK);
     CHECK_ERR(call_for_ann(gateway), HT_EDENIED);
@@ -264,7 +271,7 @@ TEST(test_a_reload_hashes_only_new_cookies)
     struct echo echo = {0};
 
     echo_spawn(hub, &echo);
-    CHECK_OK(ht_node_set_access(hub, &(ht_access){other, 3, rules, 3}));
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){other, 3, rules, 6}));
     CHECK(log_has(&log_, "cookies=4 hashed=1"));
     CHECK_OK(ht_node_reload(hub));
     CHECK(log_has(&log_, "cookies=4 hashed=0"));
@@ -274,7 +281,7 @@ TEST(test_a_reload_hashes_only_new_cookies)
         ht_node_free(edge);
     }
     other[2].cookie_file = other[0].cookie_file;
-    CHECK_ERR(ht_node_set_access(hub, &(ht_access){other, 3, rules, 3}),
+    CHECK_ERR(ht_node_set_access(hub, &(ht_access){other, 3, rules, 6}),
               HT_ECONFIG);
     CHECK(strstr(ht_start_error(), "role r0000 and role r0002") != NULL);
     ht_node_free(hub);
@@ -319,7 +326,7 @@ static bool limit_locked_memory(void)
  * new rules: that of one which allows more. */
 TEST(test_a_peer_has_the_rights_of_its_pattern)
 {
-    enum { PEER = 20, COUNT = PEER + 2 };
+    enum { PEER = 20, COUNT = PEER + 3 };
     ht_config config = node_config("hub", HT_ENCRYPT_TLS, &log_);
     char patterns[COUNT][8], address[64];
     struct cert_files files;
@@ -333,6 +340,7 @@ TEST(test_a_peer_has_the_rights_of_its_pattern)
         snprintf(patterns[i], sizeof patterns[i], "p%02u@*", i);
         list[i] = (ht_rule){.peer = patterns[i], .target = "echo"};
     }
+    list[COUNT - 1] = (ht_rule){.peer = "p*@*", .target = "deny user"};
     ca_init(&ca, "ca");
     files =
         make_files(dir, "n", &ca,
@@ -373,7 +381,7 @@ TEST(test_new_rules_hold_for_all_roles)
     enum { LOSES = 2 * HTI_NAMED_BITS, GAINS, COUNT };
     ht_config config = hub_config(HT_ENCRYPT_COOKIE, COUNT);
     ht_node *hub = node_start(&config), *loses, *gains;
-    ht_rule other[COUNT];
+    ht_rule other[2 * COUNT];
     struct echo echo = {0};
     ht_err err;
 
@@ -382,9 +390,10 @@ TEST(test_new_rules_hold_for_all_roles)
     gains = edge_start(hub, HT_ENCRYPT_COOKIE, GAINS);
     CHECK_OK(call_echo(loses));
     memcpy(other, rules, sizeof other);
-    other[LOSES].target = rules[GAINS].target;
-    other[GAINS].target = rules[LOSES].target;
-    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, COUNT, other, COUNT}));
+    other[2 * LOSES].target = rules[2 * GAINS].target;
+    other[2 * GAINS].target = rules[2 * LOSES].target;
+    CHECK_OK(
+        ht_node_set_access(hub, &(ht_access){roles, COUNT, other, 2 * COUNT}));
     WAIT_FOR((err = call_echo(loses)) == HT_EDENIED || err == HT_OK);
     CHECK_ERR(err, HT_EDENIED);
     WAIT_FOR(call_echo(gains) == HT_OK);

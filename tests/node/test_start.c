@@ -243,7 +243,7 @@ TEST(test_access)
     char *dir = temp_dir();
     char *path = temp_path(dir, "cookie");
     ht_role roles[2] = {{"ractor", path}, {"edge", path}};
-    ht_rule rule = {.role = "edge", .target = "calculator"};
+    ht_rule rule = {.role = "edge", .target = "deny user"};
     ht_config c = good();
 
     write_file(path, COOKIE "\n", 0600);

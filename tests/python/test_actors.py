@@ -606,7 +606,7 @@ class Nodes(Case):
         await run(CLI, "cookie", "-o", cookie)
         server = await self.node(
             role={"edge": {"cookie_file": cookie, "names": "*"}},
-            allow={"edge": {"role": "edge", "targets": "send probe, send hardtack.python"}},
+            allow={"edge": {"role": "edge", "targets": "send probe, send hardtack.python, deny user"}},
         )
         server.spawn(Probe(), name="probe")
         edge = await self.node(cookie_file=cookie)

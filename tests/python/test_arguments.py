@@ -134,8 +134,8 @@ class Ways(Pair):
             "weak_cookie": True,
             "kv": {"directory": folder(), "bootstrap": True},
             "gateway": {"address": "127.0.0.1", "port": "any", "public": ["account/*", "desk"]},
-            "role": {"edge": {"cookie_file": cls.edge_cookie}},
-            "allow": {"edge": {"role": "edge", "targets": "desk, visit-*, hardtack.kind.visit, hardtack.entities, hardtack.raft.kv, group:* scope=hardtack.kv"}},
+            "role": {"edge": {"cookie_file": cls.edge_cookie, "names": "*"}},
+            "allow": {"edge": {"role": "edge", "targets": "desk, visit-*, hardtack.users, hardtack.kind.visit, hardtack.entities, hardtack.raft.kv, group:* scope=hardtack.kv"}},
         }
 
     @classmethod

@@ -16,6 +16,7 @@ ROLES = """
 [role reader]
 names = *
 cookie_file = reader
+deny_user = yes
 [allow reader]
 role = reader
 targets = see group:* scope=hardtack.kv, send hardtack.kv, send hardtack.raft.kv

@@ -101,7 +101,7 @@ def access_rules(scene, *isolate):
     scene.run("cookie", "-o", edge)
 
     def allow(targets):
-        return scene.write("a.conf", f"[role edge]\nnames = *\ncookie_file = {edge}\n[allow edge]\nrole = edge\ntargets = {targets}\n")
+        return scene.write("a.conf", f"[role edge]\nnames = *\ncookie_file = {edge}\n[allow edge]\nrole = edge\ntargets = {targets}, deny user\n")
 
     def spawn(*args):
         return b.run("spawn", "tally", "--on", a.full, *args, code=None)
@@ -135,7 +135,7 @@ def restricted_names(scene, *isolate):
     """The host "a" restricts "edge".  "b" connects to "a" later, and "far" only ever to "x"."""
     cookie = scene.path("edge")
     scene.run("cookie", "-o", cookie)
-    rules = scene.write("a.conf", f"[role edge]\nnames = *\ncookie_file = {cookie}\n[allow edge]\nrole = edge\ntargets = send hardtack.kind.tally\n")
+    rules = scene.write("a.conf", f"[role edge]\nnames = *\ncookie_file = {cookie}\n[allow edge]\nrole = edge\ntargets = send hardtack.kind.tally, deny user\n")
     a = tally(scene, "a", *isolate, "--cookie-file", scene.make_cookie(), config=rules)
     edge = scene.node("edge", "--cookie-file", cookie, "--connect", a.address())
     x = scene.node("x", "--connect", a.address())

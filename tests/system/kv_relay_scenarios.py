@@ -10,6 +10,7 @@ ROLE = """
 [role edge]
 names = *
 cookie_file = edge-cookie
+deny_user = yes
 [allow edge]
 role = edge
 targets = see group:* scope=hardtack.kv, send hardtack.raft.kv method=HtKvAsk

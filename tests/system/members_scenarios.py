@@ -114,7 +114,7 @@ def a_restricted_node_has_a_store(scene):
     store = Formed(scene)
     scene.run("cookie", "-o", scene.path("edge"))
     with open(store.config, "a") as config:
-        config.write("[role edge]\nnames = *\ncookie_file = edge\n[allow edge]\nrole = edge\ntargets = join group:* scope=hardtack.kv\n")
+        config.write("[role edge]\nnames = *\ncookie_file = edge\n[allow edge]\nrole = edge\ntargets = join group:* scope=hardtack.kv, deny user\n")
     first = store.launch(1, (1, 2))
     edge = scene.node("edge", "--cookie-file", scene.path("edge"), "--kv-directory", scene.path("edge.kv"), "--kv-bootstrap",
                       "--connect", first.address(), *FAST)

@@ -43,7 +43,8 @@ def start(scene, name, text="", cookie="cookie", hub=None, certified=False):
 
 def role(scene, name, targets, names="*"):
     scene.run("cookie", "-o", name)
-    return f"[role {name}]\ncookie_file = {name}\nnames = {names}\n[allow {name}]\nrole = {name}\ntargets = {targets}\n"
+    deny_user = "no" if "hardtack.users" in targets else "yes"
+    return f"[role {name}]\ncookie_file = {name}\nnames = {names}\ndeny_user = {deny_user}\n[allow {name}]\nrole = {name}\ntargets = {targets}\n"
 
 
 def plugin(scene, name):

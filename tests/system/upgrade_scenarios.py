@@ -397,7 +397,7 @@ def only_an_administrator_may_upgrade(scene):
     guest = scene.path("guest")
     scene.run("cookie", "-o", guest)
     node = start(scene, more=f"[role guest]\nnames = *\ncookie_file = {guest}\n"
-                 "[allow guests]\nrole = guest\ntargets = hardtack.subprocesses\n")
+                 "[allow guests]\nrole = guest\ntargets = hardtack.subprocesses, deny user\n")
     for command in ("upgrade", "rollback"):
         result = scene.run(command, "shop", "-t", "30s", "--node", node.address(), "--cookie-file", guest, code=1)
         contains(result.err, "only an administrator")
