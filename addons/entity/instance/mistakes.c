@@ -124,18 +124,6 @@ void hte_warn_of_unknown_method(ht_actor *self,
                         name, method);
 }
 
-void hte_warn_of_second_post(ht_actor *self,
-                             const char *name,
-                             const char *method)
-{
-    char type[HTE_TYPE_MAX + 1];
-
-    ht_log_mistake_once(ht_actor_node(self), type_of(name, type),
-                        "%s already has this periodic post of %s, so copies "
-                        "of it pile up; give the post a name",
-                        name, method);
-}
-
 void hte_warn_of_stray_bound(ht_actor *self, const char *name)
 {
     char type[HTE_TYPE_MAX + 1];

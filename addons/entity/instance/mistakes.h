@@ -33,11 +33,6 @@ void hte_warn_of_no_reply(ht_actor *self, const char *name);
 void hte_warn_of_unknown_method(ht_actor *self,
                                 const char *name,
                                 const char *method);
-/* Warns that the entity has added an unnamed periodic post identical to one
- * that it already has. */
-void hte_warn_of_second_post(ht_actor *self,
-                             const char *name,
-                             const char *method);
 /* Warns that a bound of a row range does not start with the range's prefix. */
 void hte_warn_of_stray_bound(ht_actor *self, const char *name);
 /* Warns that a handler with actor.waits has replied while its row read was

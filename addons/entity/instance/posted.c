@@ -24,9 +24,9 @@ struct posted {
     uint64_t id;
     size_t bytes;
     /* The post's due time on the monotonic clock, and its content_hash() hash.
-     * They determine whether a post made by the program's init callback
-     * replaces this one.  due_ms is UINT64_MAX for a post that was added since
-     * the entity woke. */
+     * They determine whether a post that is made as the entity wakes replaces
+     * this one.  `content` is 0 for a post that is withdrawn or not
+     * periodic. */
     uint64_t due_ms, content;
     /* The id of the post that the init callback replaced with this one, or 0 if
      * there is none.  If that post was already due, it is normally *retired*
@@ -93,8 +93,7 @@ posted_add(struct instance *instance, const Post *post, uint64_t due_ms)
         .id = post->id,
         .bytes = hardtack__hub__post__get_packed_size(post) + POST_GROWTH,
         .due_ms = due_ms,
-        .content =
-            post->every_ms != 0 && !instance->woken ? content_hash(post) : 0,
+        .content = post->every_ms != 0 ? content_hash(post) : 0,
         .to_self = post->to[0] == '\0' && post->gave_up_on[0] == '\0',
         .name = memcpy(p + 1, post->name, size)};
     RB_INSERT(posted_ids, &instance->posts, p);
@@ -192,42 +191,34 @@ void hte_posted_withdraw_all(struct instance *instance)
     }
 }
 
-/* Makes way for a new post that has the same name as `old`.  Returns false if
- * `old` should stay and the new post be dropped instead.  That happens when the
- * init callback repeats an existing periodic post: init runs at every wakeup,
- * so if it always replaced the post, one with a long period would never be
- * delivered. */
-static bool
-make_way_for(struct instance *instance, struct posted *old, const Post *post)
+/* Makes way for a new post that has the same name as `old`. */
+static void make_way(struct instance *instance, struct posted *old)
 {
-    if (!instance->woken && post->every_ms != 0 &&
-        old->due_ms <= post->due_ms + post->every_ms &&
-        old->content == content_hash(post)) {
-        return false;
-    }
     if (!instance->woken && old->due_ms == 0 &&
         instance->posts_count < HTE_POSTS_MAX) {
         hte_instance_queue(
             instance, &instance->changes,
             hte_letter_new(HTE_RETIRE, old->id, "", (ht_bytes){0}));
         unname(instance, old);
+        old->content = 0;
     } else {
         withdraw(instance, old);
     }
-    return true;
 }
 
-/* Returns whether the entity woke up with an unnamed periodic post that has the
- * same content as `post`, and has not withdrawn it since. */
-static bool repeats_stored_post(struct instance *instance, const Post *post)
+/* Returns whether the manager already has a periodic post with the same name
+ * and content as `post`.  A post that is due more than a period after `post`
+ * does not count, because the wall clock must have been set back. */
+static bool is_scheduled(struct instance *instance, const Post *post)
 {
     uint64_t content = content_hash(post);
     struct posted *p;
 
     RB_FOREACH(p, posted_ids, &instance->posts)
     {
-        if (p->content == content && p->name == NULL &&
-            p->due_ms != UINT64_MAX) {
+        if (p->content == content && p->id <= instance->last_sent_post &&
+            strcmp(p->name != NULL ? p->name : "", post->name) == 0 &&
+            (p->name == NULL || p->due_ms <= post->due_ms + post->every_ms)) {
             return true;
         }
     }
@@ -248,8 +239,10 @@ static bool is_own_unknown_method(const struct instance *instance,
                program->service->descriptor, m->method) == NULL;
 }
 
-static void
-add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
+static void add_post(ht_actor *self,
+                     const ht_entity_message *m,
+                     const ht_args *args,
+                     bool is_waking)
 {
     struct instance *instance = (struct instance *)ht_layer_of(self);
     struct posted *old = posted_by_name(instance, m->name);
@@ -277,15 +270,16 @@ add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
     if (is_own_unknown_method(instance, m)) {
         hte_warn_of_unknown_method(self, instance->name, m->method);
     }
-    if (m->every_ms != 0 && post.name[0] == '\0' &&
-        repeats_stored_post(instance, &post)) {
-        hte_warn_of_second_post(self, instance->name, m->method);
-    }
-    if (old != NULL && !make_way_for(instance, old, &post)) {
+    /* Every wake repeats the same periodic posts.  Adding them again would
+     * duplicate an unnamed post, and restart the schedule of a named one. */
+    if (is_waking && m->every_ms != 0 && is_scheduled(instance, &post)) {
         return;
     }
+    if (old != NULL) {
+        make_way(instance, old);
+    }
     post.id = ++instance->last_post;
-    posted_add(instance, &post, UINT64_MAX);
+    posted_add(instance, &post, post.due_ms);
     added = posted_by_id(instance, post.id);
     if (added != NULL) {
         added->retired = instance->woken ? 0 : old_id;
@@ -314,7 +308,8 @@ static const char *why_invalid(const struct instance *instance,
 
 ht_err hte_posted_add(ht_actor *self,
                       struct instance *instance,
-                      const ht_entity_message *message)
+                      const ht_entity_message *message,
+                      bool is_waking)
 {
     const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
     const struct posted *old;
@@ -333,7 +328,7 @@ ht_err hte_posted_add(ht_actor *self,
     ht_args_message(&args, message->args != NULL ? message->args : &empty.base);
     err = args.len > HTE_POST_ARGS_MAX ? HT_ETOOBIG : args.err;
     if (err == HT_OK) {
-        add_post(self, message, &args);
+        add_post(self, message, &args, is_waking);
     }
     ht_args_fini(&args);
     return err;

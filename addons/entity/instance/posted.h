@@ -10,10 +10,12 @@
 
 /* These three functions implement ht_entity_post(), ht_entity_unpost(), and the
  * part of ht_entity_forget() that withdraws all posts.  They queue letters to
- * inform the manager. */
+ * inform the manager.  is_waking means that the program makes the post every
+ * time the entity wakes. */
 HT_MUSTUSE ht_err hte_posted_add(ht_actor *self,
                                  struct instance *instance,
-                                 const ht_entity_message *message);
+                                 const ht_entity_message *message,
+                                 bool is_waking);
 HT_MUSTUSE ht_err hte_posted_withdraw(struct instance *instance,
                                       const char *name);
 void hte_posted_withdraw_all(struct instance *instance);
