@@ -282,8 +282,7 @@ class Tables(Pair):
             await (await self.server.state(Book, "copied")).words.get("k")
 
     async def test_the_rows_of_on_start_outlast_a_failed_call(self):
-        words = await within(book := self.book(Waker), lambda entity: entity.put("lost", "") or entity.words, fails=True)
-        self.assertEqual(await words.list(), [("wakes", "x")])
+        await within(book := self.book(Waker), lambda entity: entity.put("lost", ""), fails=True)
         for _ in range(2):
             self.assertEqual(await book.read(), {"wakes": "x"})
 

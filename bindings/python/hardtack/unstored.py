@@ -2,13 +2,9 @@
 """Warns when an entity changes data that is not stored.
 
 The runner compares snapshots of the object from before and after the program's code runs. It does so only for a sample of the calls.
-
-Attributes whose names start with an underscore stay in memory when a failed call is rolled back. This module also reports the two ways in
-which they can go stale: an index still refers to objects of the discarded state, or a cache still holds the discarded change.
 """
 
 import collections
-import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -21,7 +17,7 @@ from typing import Any
 
 from . import hints, models
 from .actors import Entity, shape_of
-from .arguments import log, warn_once
+from .arguments import warn_once
 
 FIRST, EVERY = 100, 1024  # The first FIRST runs are all checked, and after that one run in EVERY.
 # The limits on a snapshot of a value. Beyond them, it holds only the first items, and the length of each container that was reached.
@@ -125,78 +121,6 @@ def check_handler(entity: Entity, before: Snapshot) -> None:
     cls: Any = type(entity)
     for key in _changed(before, snapshot(entity)):
         _warn_of_attribute(cls, key)
-    check_indexes(entity)
-
-
-def _private_attributes(entity: Entity) -> dict[str, Any]:
-    """Returns the entity's attributes whose names begin with an underscore, except for Hardtack's own."""
-    return {name: value for name, value in dict(vars(entity)).items() if name.startswith("_") and not name.startswith("_hardtack")}
-
-
-def _mutable_ids(value: Any) -> set[int]:
-    """Returns the ids of the mutable containers, dataclasses and models in a value, including the value itself.
-
-    The search is breadth-first, and stops after VALUES_MAX objects, so it terminates even on cyclic data.
-    """
-    found, queue = set(), [value]
-    for part in queue:
-        cls: Any = type(part)
-        if issubclass(cls, dict):
-            inner: Any = dict.values(part)
-        elif cls in _SEQUENCES or issubclass(cls, tuple):
-            inner = part
-        elif dataclasses.is_dataclass(cls):
-            inner = (getattr(part, field.name) for field in dataclasses.fields(cls))
-        elif models.is_model(cls):
-            inner = vars(part).values()
-        else:
-            continue
-        # A class that hashes by value, such as a tuple or a frozen dataclass, is taken to be immutable.
-        if cls.__hash__ is None or cls.__hash__ is object.__hash__:
-            found.add(id(part))
-        with contextlib.suppress(Exception):  # A field may be unset, or another thread may change the value.  Neither may fail the call.
-            queue += itertools.islice(inner, VALUES_MAX - len(queue))
-    return found
-
-
-def check_indexes(entity: Entity) -> None:
-    """Warns about each private attribute that shares a mutable object with the stored state."""
-    private = _private_attributes(entity)
-    if not private:
-        return
-    stored = set().union(*(_mutable_ids(vars(entity).get(field.name)) for field in shape_of(type(entity)).state.fields))
-    for name, value in private.items():
-        if stored and not stored.isdisjoint(_mutable_ids(value)):
-            warn_once(
-                f"{type(entity).__qualname__}.{name} refers to objects in the stored state.  Those objects are replaced after "
-                "__init__ and after a failed call, and changes made through this attribute are then lost.  "
-                "Keep keys or positions in it instead."
-            )
-
-
-_logged_caches: set[tuple[type, int]] = set()  # each class and level for which check_caches() has logged
-
-
-def check_caches(entity: Entity, stored: bytes, changes_rows: bool, level: int) -> None:
-    """Logs the names of the private attributes if a rollback to `stored` discards a change, once for each class and log level.
-
-    We cannot tell a cache from a lock or a connection, so the message may be a false alarm. The caller therefore picks a log `level` no
-    higher than that of the failure itself.
-    """
-    cls = type(entity)
-    if (cls, level) in _logged_caches or not log.isEnabledFor(level):
-        return
-    private = _private_attributes(entity)
-    if private and (changes_rows or differs(entity, stored)):
-        _logged_caches.add((cls, level))
-        log.log(
-            level,
-            "The changes of a failed call to %s were rolled back, but these attributes were not: %s.  If one of them caches "
-            "stored data, it may now be stale.  Count the changes both in a stored attribute and in the cache, and rebuild "
-            "the cache when the counts differ.",
-            cls.__qualname__,
-            ", ".join(private),
-        )
 
 
 def start_values(entity: Entity) -> Snapshot:
