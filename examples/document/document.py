@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Shared text documents.  The entity document/ID stores each browser tab's Yjs updates as rows, and relays them to the other tabs."""
 import asyncio
-import sys
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
@@ -118,7 +117,7 @@ class Document(hardtack.Entity):
         async with self._loading:
             if self._edits != self.edits:
                 doc, updates = pycrdt.Doc(), dict[str, list[bytes]]()
-                for key, part in await self.parts.list(limit=sys.maxsize):
+                for key, part in await self.parts.list():
                     (parts := updates.setdefault(key.rpartition("/")[0], [])).append(part.data)
                     if not part.more:
                         doc.apply_update(b"".join(parts))

@@ -22,7 +22,7 @@ class Shelf(hardtack.Entity):
         return len(await self.words.list(prefix=prefix, after=after, before=before, reverse=reverse, limit=sys.maxsize))
 
     async def count_numbers(self, after: int) -> int:
-        return len(await self.numbers.list(after=after))
+        return len(await self.numbers.list(after=after, limit=100))
 
     async def first_after_removing(self, keys: list[str], prefix: str = "") -> str:
         for key in keys:

@@ -140,36 +140,13 @@ class Tables(Pair):
             entity.lines[1] = entity.lines[2**64 - 1] = Line("")
             del entity.lines[2]
             expected = [0, 1, *range(4, 2400, 2), 2**64 - 1]
-            self.assertEqual(await keys(limit=5000), expected)
+            self.assertEqual(await keys(), expected)
             self.assertEqual(await keys(limit=1100, reverse=True), expected[::-1][:1100])
-            self.assertEqual([await keys(after=-5), await keys(after=0, before=6)], [expected[:100], [1, 4]])
-            self.assertEqual([await keys(before=0), await keys(before=-1, reverse=True)], [[], []])
+            self.assertEqual([await keys(after=-5, limit=100), await keys(after=0, before=6, limit=9)], [expected[:100], [1, 4]])
+            self.assertEqual([await keys(before=0, limit=9), await keys(before=-1, reverse=True, limit=9)], [[], []])
 
         await within(book := self.book(), fill)
         await within(book, read)
-
-    async def warnings_of_list(self, stored, unsent=0, **how):
-        """Returns how many rows a list() gives and its warnings, if some rows are stored and the handler has added others."""
-
-        async def read(entity):
-            for number in range(unsent):
-                entity.words[f"new {number}"] = ""
-            with mock.patch.object(hardtack.rows, "warn_once") as warn:
-                return len(await entity.words.list(**how)), [call.args[0] for call in warn.call_args_list]
-
-        await within(book := self.book(), lambda entity: [entity.put(f"key {number}", "") for number in range(stored)])
-        return await within(book, read)
-
-    async def test_a_list_that_the_default_limit_cuts_is_logged(self):
-        for stored, unsent, how in (101, 0, {}), (100, 1, {}), (101, 0, {"prefix": "key"}):
-            count, (warning,) = await self.warnings_of_list(stored, unsent, **how)
-            self.assertEqual(count, 100)
-            self.assertIn("Book.words.list() returned only the first 100 rows", warning)
-
-    async def test_a_complete_list_and_a_page_are_not_logged(self):
-        self.assertEqual(await self.warnings_of_list(100), (100, []))
-        for how in {"limit": 100}, {"reverse": True}, {"after": "a"}, {"prefix": "key", "after": ""}, {"before": "z"}:
-            self.assertEqual(await self.warnings_of_list(101, **how), (100, []))
 
     async def test_reads_beyond_256_wait_for_their_turn(self):
         async def read(entity):
@@ -215,7 +192,7 @@ class Tables(Pair):
             for error, text, function in [
                 (TypeError, "words are str, not int", lambda: entity.put(1, "")),
                 (TypeError, "lines are int, not str", lambda: lines.get("1")),
-                (TypeError, "lines are int, not bool", lambda: lines.list(after=True)),
+                (TypeError, "lines are int, not bool", lambda: lines.list(after=True, limit=9)),
                 (TypeError, "have no prefix", lambda: lines.clear("0")),
                 (TypeError, "not NoneType", lambda: words.clear(None)),
                 (ValueError, "from 0 to", lambda: lines.__delitem__(-1)),
