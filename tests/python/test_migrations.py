@@ -373,12 +373,12 @@ def f(self, old: int): open("migrated", "w")
         await self.shows(1, "first", "new")
         await self.shows(1, "color", "BLUE")
         await self.upgrade(
-            True,
-            "the value BLUE of color was removed",
+            False,
+            "order/1 stores color as BLUE",
             body,
             before=before.replace("BLUE", "NAVY"),
         )
-        await self.shows(1, "color", str(hardtack.schema.number_of("BLUE")))
+        await self.shows(1, "color", "BLUE")
 
     async def test_an_enum_keeps_the_meaning_of_its_stored_numbers(self):
         def status(names):
@@ -470,8 +470,8 @@ item: Item = Item(1)
 
     async def test_a_field_that_loses_none_is_refused_if_one_is_stored(self):
         body, before = "a: int | None = None\nb: int | None = 5\nitem: Item | None = None", item("count: int")
-        await self.begin("n: int = 0", "--entities-alone", before=before)
-        await self.do(1, "self.n = 1")
+        await self.begin("n: str = ''", "--entities-alone", before=before)
+        await self.do(1, "self.n = 'x'")
         await self.upgrade(True, "", body, before=before)
         await self.do(2, "self.a, self.b, self.item = 0, None, Item(0)")
         self.write("a: int = 0\nb: int = 5\nitem: Item", before=before)
@@ -563,7 +563,9 @@ hardtack.Node.host = lambda node, cls: (host(node, Cart), host(node, cls))
     async def test_a_removed_field_cannot_return_after_a_migration(self):
         await self.begin("cents: int = 0\nnote: str = ''", "--entities-alone")
         await self.do(1, "self.cents, self.note = 5, 'kept'")
-        await self.upgrade(True, "the field note was removed", FROM_CENTS, version=2)
+        await self.upgrade(False, "order/1 stores note as field", FROM_CENTS, version=2)
+        await self.upgrade(True, "the field note was removed", "cents: int = 0")
+        await self.upgrade(True, "", FROM_CENTS, version=2)
         await self.expect("entities rewrite order", True)
         await self.upgrade(
             False,
@@ -639,7 +641,8 @@ hardtack.Node.host = lambda node, cls: (host(node, Cart), host(node, cls))
     async def test_a_renamed_table_is_named_and_cannot_return_with_another_type(self):
         await self.begin("a = hardtack.Rows(str, int)")
         await self.do(1, "self.a['k'] = 0")
-        await self.upgrade(True, "the table a was removed or renamed", "b = hardtack.Rows(str, int)")
+        await self.upgrade(False, 'order/1 has rows in the table "a"', "b = hardtack.Rows(str, int)")
+        await self.upgrade(True, "the table a was removed or renamed", "")
         await self.upgrade(False, "order/1 has a row that stores a.value as int64", "a = hardtack.Rows(str, str)")
 
     async def test_a_migration_cannot_change_rows(self):

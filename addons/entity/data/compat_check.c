@@ -89,19 +89,6 @@ static void report_differences(struct hte_compat_check *review, bool may_refuse)
     }
 }
 
-static bool has_table(const struct hte_schema *form, const char *name)
-{
-    const Hardtack__Admin__MessageType *tables =
-        hte_schema_message(form, HTE_TABLES);
-
-    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
-        if (strcmp(tables->fields[i]->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the latest accepted schema that declares the table, or NULL.  This is
  * not always review->now: a table may be dropped and later brought back, and
  * its SQL view survives in the meantime. */
@@ -111,12 +98,12 @@ last_with_table(const struct hte_compat_check *review, const char *name)
     const struct hte_schemas *forms = &review->type->changes->forms;
     const struct hte_history_entry *last = NULL;
 
-    if (has_table(review->now, name)) {
+    if (hte_schema_has_table(review->now, name)) {
         return review->now;
     }
     for (size_t i = 0; i < forms->count; i++) {
         if ((last == NULL || forms->all[i].revision > last->revision) &&
-            has_table(forms->all[i].form, name)) {
+            hte_schema_has_table(forms->all[i].form, name)) {
             last = &forms->all[i];
         }
     }

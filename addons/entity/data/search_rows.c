@@ -35,21 +35,32 @@ static bool is_suspect(const struct hte_compat_check *review, const char *table)
     return false;
 }
 
-void hte_row_search_begin(struct hte_compat_check *review)
+/* Adds the prefixes of the suspect tables of `form`, except for the tables that
+ * `skipped` also has.  `skipped` may be NULL. */
+static void add_tables(struct hte_compat_check *review,
+                       const struct hte_schema *form,
+                       const struct hte_schema *skipped)
 {
     const Hardtack__Admin__MessageType *tables =
-        hte_schema_message(review->form, HTE_TABLES);
+        hte_schema_message(form, HTE_TABLES);
     char prefix[HT_ENTITY_KEY_MAX + 1];
 
     for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
         const char *name = tables->fields[i]->name;
 
-        if (is_suspect(review, name)) {
+        if ((skipped == NULL || !hte_schema_has_table(skipped, name)) &&
+            is_suspect(review, name)) {
             (void)hti_utf8_format(prefix, sizeof(prefix), "%s%s", name,
                                   name[0] != '\0' ? "/" : "");
             add_text(&review->search.rows.prefixes, prefix);
         }
     }
+}
+
+void hte_row_search_begin(struct hte_compat_check *review)
+{
+    add_tables(review, review->form, NULL);
+    add_tables(review, review->now, review->form);
 }
 
 static void check_row(const struct hte_compat_check *review,

@@ -76,7 +76,7 @@ static void list_values(const struct listing *l,
         const char *name = hte_enum_name(enums.next, value->number);
 
         if (fate == HTE_REMOVED) {
-            report(l, HTE_WARNED, "the value %s of %s%s was removed",
+            report(l, HTE_MISREAD, "the value %s of %s%s was removed",
                    value->name, v->path, was->name);
         } else if (fate == HTE_RENAMED) {
             report(l, HTE_NOTED, "the value %s of %s%s was renamed to %s",
@@ -88,14 +88,6 @@ static void list_values(const struct listing *l,
                    name != NULL ? name : "a plain number");
         }
     }
-}
-
-static bool is_marker(const Field *field)
-{
-    size_t len = strlen(field->name);
-
-    return field->number >= HTE_FIRST_HASHED && len > strlen(HTE_MARKER) &&
-           strcmp(field->name + len - strlen(HTE_MARKER), HTE_MARKER) == 0;
 }
 
 /* Reports a field that has a new default, can no longer be None, or has changed
@@ -177,15 +169,17 @@ list_field(const struct listing *l, const struct hte_views *v, const Field *was)
     char types[HTE_FINDING_MAX];
 
     if (next == NULL) {
-        if (!is_marker(was)) {
-            report(l, HTE_NOTED, "the field %s%s was removed", v->path,
-                   was->name);
+        if (!hte_is_marker(was)) {
+            report(l,
+                   hte_newly_replaced_by(v, was) != NULL ? HTE_MISREAD
+                                                         : HTE_NOTED,
+                   "the field %s%s was removed", v->path, was->name);
         }
         return;
     }
     if (verdict != HTE_SILENT) {
         hte_views_format_types(v, was, types);
-        report(l, verdict, "earlier code has %s", types);
+        report(l, HTE_MISREAD, "earlier code has %s", types);
     } else if (strcmp(was->name, next->name) != 0) {
         report(l, HTE_NOTED, "the field %s%s was renamed to %s", v->path,
                was->name, next->name);
@@ -271,7 +265,9 @@ list_table(struct listing *l, const struct hte_change *c, const char *name)
     if (v.was.message != NULL && v.next.message != NULL) {
         list_message(l, &v);
     } else if (v.was.message != NULL) {
-        report(l, HTE_NOTED,
+        report(l,
+               hte_newly_replaces_table(c, hti_bytes_of(name)) ? HTE_MISREAD
+                                                               : HTE_NOTED,
                "the table %s was removed or renamed, and its rows stay stored",
                name[0] != '\0' ? name : "\"\"");
     }
@@ -401,7 +397,7 @@ static void list_migration_inputs(const struct listing *l,
         const Field *taken = v->next.taken->fields[i];
 
         if (hte_view_field(&v->was, taken->number) == NULL &&
-            !is_marker(taken)) {
+            !hte_is_marker(taken)) {
             report(
                 l, HTE_NOTED,
                 "the migration takes %s, which the code before does not store",
@@ -425,4 +421,16 @@ void hte_change_list(const struct hte_change *change,
     }
     list_tables(&l, change);
     list_methods(&l, change);
+}
+
+bool hte_schema_has_table(const struct hte_schema *form, const char *name)
+{
+    const Message *tables = hte_schema_message(form, HTE_TABLES);
+
+    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
+        if (strcmp(tables->fields[i]->name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
 }

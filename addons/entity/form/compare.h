@@ -27,7 +27,7 @@ struct hte_change {
 enum hte_verdict {
     HTE_SILENT,
     HTE_NOTED,  /* worth a warning, but the values still in use read the same */
-    HTE_WARNED, /* some values may read differently, but the code is accepted */
+    HTE_WARNED, /* some values may read differently */
     HTE_MISREAD /* the code is refused if any stored value is affected */
 };
 typedef void (*hte_finding_fn)(void *arg,
@@ -41,6 +41,7 @@ void hte_change_list(const struct hte_change *change,
 /* Returns whether the new schema could misread any method's request message, as
  * stored in a post. */
 bool hte_change_misreads_posts(const struct hte_change *change);
+bool hte_schema_has_table(const struct hte_schema *form, const char *name);
 /* Returns whether the new schema could misread a row of this table. */
 bool hte_change_misreads_table(const struct hte_change *change,
                                const char *table);

@@ -59,8 +59,9 @@ static void check_number(const struct search *s,
 {
     const struct hte_enums enums = hte_views_enums(v, was);
     int32_t number = (int32_t)(uint32_t)stored;
+    enum hte_fate fate = hte_enum_fate(&enums, number);
 
-    if (hte_enum_fate(&enums, number) == HTE_CONFUSED) {
+    if (fate == HTE_CONFUSED || fate == HTE_REMOVED) {
         const char *name = hte_enum_name(enums.next, number);
 
         report(s,
@@ -180,13 +181,26 @@ static void check_message(const struct search *s,
 
     for (ht_bytes rest = packed; hte_field_next(&rest, &field);) {
         const Field *was = hte_view_field(&v->was, field.number);
+        const Field *other;
+        enum hte_verdict verdict;
         char types[HTE_FINDING_MAX];
 
         if (was == NULL || !hte_may_have_written(was, field.wire) ||
             hte_field_in(v->gone, field.number) != NULL) {
             continue;
         }
-        if (hte_views_judge(v, was) == HTE_MISREAD) {
+        verdict = hte_views_judge(v, was);
+        if ((other = hte_newly_replaced_by(v, was)) != NULL) {
+            report(s,
+                   "give the new field the old number, let a migration take "
+                   "the old field, or remove it in a release of its own",
+                   "stores %s%s as field %u, which the new code does not read "
+                   "into its new field %s",
+                   v->path, was->name, was->number, other->name);
+        } else if (verdict == HTE_MISREAD ||
+                   (verdict == HTE_WARNED &&
+                    !hte_reads_alike(was, hte_view_field(&v->next, was->number),
+                                     &field))) {
             hte_views_format_types(v, was, types);
             report(s,
                    hte_field_in(v->next.taken, was->number) != NULL
@@ -231,6 +245,14 @@ void hte_change_check_row(const struct hte_change *change,
     const Field *key = hte_view_field(&v.was, HTE_TABLE_KEY_FIELD);
     char types[HTE_FINDING_MAX];
 
+    if (hte_newly_replaces_table(change, hte_table_of(row.key))) {
+        (void)hti_utf8_format(
+            types, sizeof(types),
+            "has rows in the table \"%.*s\", which the new code replaces; keep "
+            "its name, or remove it in a release of its own",
+            (int)hte_table_of(row.key).len, row.key);
+        fn(arg, HTE_MISREAD, types);
+    }
     if (v.was.message == NULL || v.next.message == NULL) {
         return;
     }

@@ -113,6 +113,48 @@ enum hte_verdict hte_judge_types(const Field *was, const Field *next)
     return verdict;
 }
 
+/* Returns the largest value of an integer, enum or bool type. */
+static uint64_t max_of(const Field *field)
+{
+    const struct kind *kind = kind_of(field);
+
+    if (kind->bits == 0) {
+        return field->type == TYPE(BOOL) ? 1 : INT32_MAX;
+    }
+    return UINT64_MAX >> (64 - kind->bits + kind->is_signed);
+}
+
+bool hte_reads_alike(const Field *was,
+                     const Field *next,
+                     const struct hte_field *stored)
+{
+    const struct kind *a = kind_of(was), *b = kind_of(next);
+    uint64_t value = stored->integer;
+
+    if (was->repeated && (!next->repeated || a->family != SIZED)) {
+        return false;
+    }
+    if (a->family == SIZED || a->family == DOUBLE) {
+        return next->type != TYPE(STRING) ||
+               hti_utf8_valid(stored->value.data, stored->value.len);
+    }
+    if (a->family == FIXED32 || a->family == FIXED64) {
+        value = hti_get_le((const uint8_t *)stored->whole.data +
+                               stored->whole.len - a->bits / 8,
+                           (size_t)a->bits / 8);
+    }
+    /* If both types are signed, map a negative value to the positive one that
+     * needs as many bits. */
+    if (a->family == ZIGZAG) {
+        value >>= 1;
+    } else if ((a->is_signed || was->type == TYPE(ENUM)) &&
+               (b->is_signed || next->type == TYPE(ENUM)) &&
+               value > INT64_MAX) {
+        value = ~value;
+    }
+    return value <= max_of(was) && value <= max_of(next);
+}
+
 /* ---- lists --------------------------------------------------------------- */
 
 /* Appends an ht_bytes to `items` for each list item in the field.  A packed

@@ -18,6 +18,12 @@ typedef Hardtack__Admin__EnumType Enum;
 /* Returns the verdict on changing a field's type from `was` to `next`.  Does
  * not look inside message or enum types. */
 enum hte_verdict hte_judge_types(const Field *was, const Field *next);
+/* Returns whether a stored value reads the same after a change of type whose
+ * verdict is HTE_WARNED.  Lists of numbers, and lists that become single
+ * values, are not examined, and count as different. */
+bool hte_reads_alike(const Field *was,
+                     const Field *next,
+                     const struct hte_field *stored);
 /* Returns whether the field could have been encoded with this wire type. */
 bool hte_may_have_written(const Field *field, uint32_t wire);
 /* Formats the field's type for use in a warning or refusal, and returns

@@ -199,6 +199,77 @@ bool hte_newly_requires(const struct hte_views *v, const Field *next)
     return next->required && (now == NULL || !now->required);
 }
 
+bool hte_is_marker(const Field *field)
+{
+    size_t len = strlen(field->name);
+
+    return field->number >= HTE_FIRST_HASHED && len > strlen(HTE_MARKER) &&
+           strcmp(field->name + len - strlen(HTE_MARKER), HTE_MARKER) == 0;
+}
+
+const Field *hte_newly_replaced_by(const struct hte_views *v, const Field *was)
+{
+    if (v->is_taken || hte_is_marker(was) ||
+        hte_field_in(v->now.message, was->number) == NULL ||
+        hte_view_field(&v->next, was->number) != NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < v->next.message->n_fields; i++) {
+        const Field *next = v->next.message->fields[i];
+
+        if (hte_field_in(v->now.message, next->number) == NULL &&
+            !hte_is_marker(next) &&
+            (strcmp(was->name, next->name) == 0 ||
+             (was->number >= HTE_FIRST_HASHED &&
+              was->repeated == next->repeated &&
+              hte_judge_types(was, next) == HTE_SILENT))) {
+            return next;
+        }
+    }
+    return NULL;
+}
+
+/* Returns whether two messages have the same field numbers and types.  Python
+ * wraps a table's key and value in a message, so we compare two levels. */
+/* NOLINTNEXTLINE(misc-no-recursion): `levels` limits the depth */
+static bool looks_alike(struct hte_view a, struct hte_view b, unsigned levels)
+{
+    bool is_alike = a.message->n_fields == b.message->n_fields;
+
+    for (size_t i = 0; is_alike && i < a.message->n_fields; i++) {
+        const Field *was = a.message->fields[i],
+                    *next = hte_field_in(b.message, was->number);
+
+        is_alike = next != NULL && hte_judge_types(was, next) == HTE_SILENT;
+        if (is_alike && levels > 1 && inner_view(&a, was).message != NULL &&
+            inner_view(&b, next).message != NULL) {
+            is_alike = looks_alike(inner_view(&a, was), inner_view(&b, next),
+                                   levels - 1);
+        }
+    }
+    return is_alike;
+}
+
+bool hte_newly_replaces_table(const struct hte_change *c, ht_bytes name)
+{
+    const Message *tables = hte_schema_message(c->next, HTE_TABLES);
+
+    if (table_of(c->now, name).message == NULL ||
+        table_of(c->next, name).message != NULL) {
+        return false;
+    }
+    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
+        const ht_bytes other = hti_bytes_of(tables->fields[i]->name);
+        const struct hte_view added = table_of(c->next, other);
+
+        if (table_of(c->now, other).message == NULL && added.message != NULL &&
+            looks_alike(table_of(c->now, name), added, 2)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns whether the schema's notes show that the field has the trait (if
  * `has` is true) or lacks it (if false).  Returns false if the field has no
  * note. */

@@ -69,6 +69,14 @@ struct hte_enums hte_views_enums(const struct hte_views *v, const Field *was);
  * a oneof in the new code. */
 bool hte_newly_exclude(const struct hte_views *v, uint32_t a, uint32_t b);
 bool hte_newly_requires(const struct hte_views *v, const Field *next);
+/* If the new code removes the old field `was`, returns a field that it adds in
+ * the same release and that may be meant to hold the same value, or NULL.  That
+ * is a field of the same name or, since Python derives numbers from names, any
+ * new Python attribute of a compatible type. */
+const Field *hte_newly_replaced_by(const struct hte_views *v, const Field *was);
+/* Returns whether the new code removes this table and adds another, which is
+ * what renaming a table looks like. */
+bool hte_newly_replaces_table(const struct hte_change *c, ht_bytes name);
 /* These two functions return whether the old field `was` has changed from a
  * list to a set, and whether it no longer allows None. */
 bool hte_newly_is_set(const struct hte_views *v, const Field *was);
@@ -77,6 +85,7 @@ bool hte_newly_lacks_none(const struct hte_views *v, const Field *was);
  * companion field that Python sets when the value is None or empty but the
  * default is not. */
 const Field *hte_marker_of(const Message *message, const Field *field);
+bool hte_is_marker(const Field *field);
 /* Writes the field's path, with its old and new types, to `why`. */
 void hte_views_format_types(const struct hte_views *v,
                             const Field *was,
