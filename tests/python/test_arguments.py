@@ -314,9 +314,8 @@ class Warnings(Case):
         greeter = node.entity(Greeter, "1", timeout=PATIENCE)
         with self.assertNoLogs("hardtack", "WARNING"):
             await greeter.plan(True)
-        with self.assertLogs("hardtack", "WARNING") as logs:
+        with self.assertRaisesRegex(hardtack.Failed, "the parameter name of greet"):
             await greeter.plan(False)
-        self.assertEqual(re.findall(r"the parameter (\w+) of greet", str(logs.output)), ["name", "after"])
 
 
 class Refusals(Case):

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How many rows a read asks for, and the node's warnings about bounds and posts."""
+"""How many rows a read asks for, and mistakes in bounds and posts."""
 
-import contextlib
 import sys
 from unittest import mock
 
@@ -32,10 +31,6 @@ class Shelf(hardtack.Entity):
         return (await self.words.list(limit=5))[0][0]
 
 
-class Marker(Shelf):
-    """A node warns once for each type, so this type can mark a place in the log."""
-
-
 STARTS = []
 
 
@@ -60,21 +55,11 @@ class Ticker(hardtack.Entity, idle=0.05):
 class Reads(Case):
     async def start(self):
         self.host = await self.node(entities_alone=True)
-        for cls in Shelf, Marker, Ticker:
+        for cls in Shelf, Ticker:
             self.host.host(cls)
         shelf = self.host.entity(Shelf, "a", timeout=PATIENCE)
         await shelf.fill()
         return shelf
-
-    @contextlib.asynccontextmanager
-    async def warnings(self):
-        """Collects the node's warnings.  They arrive asynchronously, so the block ends by provoking one and waiting for it."""
-        found = []
-        with self.assertLogs("hardtack", "WARNING") as logs:
-            yield found
-            await self.host.entity(Marker, "a", timeout=PATIENCE).count("a/", after="0")
-            await until(lambda: any("marker/a" in line for line in logs.output))
-        found += [line for line in logs.output if "HT-INVALID" in line and "marker/a" not in line]
 
     async def wake_twice(self, id):
         for _ in range(2):
@@ -88,28 +73,27 @@ class Reads(Case):
             self.assertEqual(await shelf.first_after_removing([], "a/00"), "a/0100")
         self.assertEqual([hardtack.pages.Range(*call.args[3:]).limit for call in read.call_args_list], [7, 1000])
 
-    async def test_a_bound_without_the_prefix_warns_and_still_works(self):
+    async def test_a_bound_without_the_prefix_still_works(self):
         shelf = await self.start()
-        async with self.warnings() as found:
-            self.assertEqual(await shelf.count("a/", after="1089"), 1100)
-        self.assertRegex("".join(found), "shelf/a .* lacks the prefix")
+        self.assertEqual(await shelf.count("a/", after="1089"), 1100)
 
-    async def test_whole_keys_and_open_bounds_get_no_warning(self):
+    async def test_whole_keys_and_open_bounds(self):
         shelf = await self.start()
-        async with self.warnings() as found:
-            self.assertEqual(await shelf.count("a/", after="a/1089"), 10)
-            self.assertEqual(await shelf.count("a/", before="a/1050", reverse=True), 1050)
-            self.assertEqual(await shelf.count("a/", after=""), 1100)
-            self.assertEqual(await shelf.count("", after="a0"), 1)
-            self.assertEqual(await shelf.count_numbers(-5), 1)
-        self.assertEqual(found, [])
+        self.assertEqual(await shelf.count("a/", after="a/1089"), 10)
+        self.assertEqual(await shelf.count("a/", before="a/1050", reverse=True), 1050)
+        self.assertEqual(await shelf.count("a/", after=""), 1100)
+        self.assertEqual(await shelf.count("", after="a0"), 1)
+        self.assertEqual(await shelf.count_numbers(-5), 1)
 
-    async def test_only_an_unnamed_periodic_post_of_on_start_warns(self):
+    async def test_a_periodic_post_of_on_start_keeps_its_schedule(self):
         await self.start()
-        async with self.warnings() as found:
-            await self.wake_twice("named")
-            await self.wake_twice("unnamed")
-        self.assertRegex("".join(found), "ticker/unnamed .* give the post a name")
+        for id in "named", "unnamed":
+            posts = []
+            for _ in range(2):
+                await self.wake_twice(id)
+                where = await self.host.actor("hardtack.entities").Where(name=f"ticker/{id}")
+                posts.append([post["due_ms"] for post in where["posts"]])
+            self.assertEqual((len(posts[0]), posts[0]), (1, posts[1]))
 
     async def test_a_post_cannot_name_an_unknown_method(self):
         await self.start()

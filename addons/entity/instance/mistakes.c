@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "addons/entity/base/place.h"
+#include "addons/entity/form/stamp.h"
 #include "base/text/utf8.h"
 #include "proto/pb.h"
-#include "proto/validate.h"
 
 static const char *type_of(const char *name, char type[HTE_TYPE_MAX + 1])
 {
@@ -35,11 +35,39 @@ static const uint8_t *skip_ascii(const uint8_t *p, const uint8_t *end)
     return p;
 }
 
-/* Returns whether the strings in a serialized state are valid.  This runs on
- * every write, so to save time, full validation starts only at the first
- * string, message or bytes field that is not pure ASCII. */
-static bool has_valid_text(const ProtobufCMessageDescriptor *descriptor,
-                           ht_bytes packed)
+/* Returns whether all strings of a message that we have packed are UTF-8.
+ * hti_pb_validate() would also refuse deep nesting, which a row may have. */
+/* NOLINTNEXTLINE(misc-no-recursion): the encoder has recursed just as deeply */
+static bool has_valid_strings(const ProtobufCMessageDescriptor *type,
+                              ht_bytes packed)
+{
+    struct hte_field next;
+
+    while (hte_field_next(&packed, &next)) {
+        const ProtobufCFieldDescriptor *field =
+            next.value.len > 0
+                ? protobuf_c_message_descriptor_get_field(type, next.number)
+                : NULL;
+
+        if (field == NULL) {
+            continue;
+        }
+        if (field->type == PROTOBUF_C_TYPE_STRING &&
+            !hti_utf8_valid(next.value.data, next.value.len)) {
+            return false;
+        }
+        if (field->type == PROTOBUF_C_TYPE_MESSAGE &&
+            !has_valid_strings(field->descriptor, next.value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* This runs on every write, so to save time, full validation starts only at the
+ * first string, message or bytes field that is not pure ASCII. */
+bool hte_has_valid_text(const ProtobufCMessageDescriptor *descriptor,
+                        ht_bytes packed)
 {
     struct hti_pb_in in = hti_pb_open(packed);
     const uint8_t *suspect, *field;
@@ -53,30 +81,11 @@ static bool has_valid_text(const ProtobufCMessageDescriptor *descriptor,
             }
         } while (in.p <= suspect);
         if ((key & 7) == HTI_PB_LEN) {
-            return hti_pb_validate(descriptor,
-                                   (ht_bytes){field, (size_t)(in.end - field)},
-                                   0, NULL);
+            return has_valid_strings(
+                descriptor, (ht_bytes){field, (size_t)(in.end - field)});
         }
     }
     return true;
-}
-
-void hte_warn_if_unreadable(ht_actor *self,
-                            const char *name,
-                            const ProtobufCMessageDescriptor *descriptor,
-                            ht_bytes packed)
-{
-    char type[HTE_TYPE_MAX + 1], why[HTI_PB_FAULT_SIZE];
-
-    if (!has_valid_text(descriptor, packed) &&
-        hti_pb_diagnose(descriptor, packed, why) != HTI_PB_SOUND) {
-        ht_log_mistake_once(
-            ht_actor_node(self), type_of(name, type),
-            "%s stores a state that callers and exports cannot read: %s; cut "
-            "text only between characters, and keep other data as bytes; copy "
-            "a request's strings with strdup()",
-            name, why);
-    }
 }
 
 void hte_warn_of_unstored(ht_actor *self, const char *name)
@@ -110,18 +119,6 @@ void hte_warn_of_no_reply(ht_actor *self, const char *name)
         "a handler of %s has not answered in time, so the entity ends and "
         "loses that handler's changes; reply on every path",
         name);
-}
-
-void hte_warn_of_unknown_method(ht_actor *self,
-                                const char *name,
-                                const char *method)
-{
-    char type[HTE_TYPE_MAX + 1];
-
-    ht_log_mistake_once(ht_actor_node(self), type_of(name, type),
-                        "%s posts %s to itself, but has no such method, so the "
-                        "post will fail when it is due",
-                        name, method);
 }
 
 void hte_warn_of_stray_bound(ht_actor *self, const char *name)

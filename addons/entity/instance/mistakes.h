@@ -18,21 +18,15 @@ static inline bool hte_is_sampled(uint64_t n)
     return n < 100 || n % 64 == 0;
 }
 
-/* Warns if the serialized state could be decoded only by C code, for example
- * because a string is not valid UTF-8. */
-void hte_warn_if_unreadable(ht_actor *self,
-                            const char *name,
-                            const ProtobufCMessageDescriptor *descriptor,
-                            ht_bytes packed);
+/* Returns whether all strings in a serialized state or row are UTF-8.  Only C
+ * code can decode a message that has other strings. */
+bool hte_has_valid_text(const ProtobufCMessageDescriptor *descriptor,
+                        ht_bytes packed);
+
 void hte_warn_of_unstored(ht_actor *self, const char *name);
 void hte_warn_of_late_change(ht_actor *self, const char *name);
 void hte_warn_of_no_reply(ht_actor *self, const char *name);
 
-/* Warns that the entity has posted to itself using a method that it does not
- * have. */
-void hte_warn_of_unknown_method(ht_actor *self,
-                                const char *name,
-                                const char *method);
 /* Warns that a bound of a row range does not start with the range's prefix. */
 void hte_warn_of_stray_bound(ht_actor *self, const char *name);
 /* Warns that a handler with actor.waits has replied while its row read was

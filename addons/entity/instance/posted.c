@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "addons/entity/instance/mistakes.h"
 #include "base/data/table.h"
 #include "base/report/invalid.h"
 
@@ -267,9 +266,6 @@ static void add_post(ht_actor *self,
         post.otherwise = hte_unconst(
             m->limits->otherwise != NULL ? m->limits->otherwise : "");
     }
-    if (is_own_unknown_method(instance, m)) {
-        hte_warn_of_unknown_method(self, instance->name, m->method);
-    }
     /* Every wake repeats the same periodic posts.  Adding them again would
      * duplicate an unnamed post, and restart the schedule of a named one. */
     if (is_waking && m->every_ms != 0 && is_scheduled(instance, &post)) {
@@ -289,14 +285,17 @@ static void add_post(ht_actor *self,
 }
 
 /* Returns why the message cannot be posted, or NULL if it is valid.  The
- * `otherwise` method is checked now, because a wrong name would not be noticed
- * until the last attempt had failed. */
+ * entity's own methods are checked now, because a wrong name would not be
+ * noticed until the post fell due. */
 static const char *why_invalid(const struct instance *instance,
                                const ht_entity_message *m)
 {
     const ProtobufCService *service = instance->program->service;
     const char *why = hte_message_why_invalid(m);
 
+    if (why == NULL && is_own_unknown_method(instance, m)) {
+        return "method is no method of the entity";
+    }
     if (why == NULL && service != NULL && m->limits != NULL &&
         m->limits->otherwise != NULL &&
         protobuf_c_service_descriptor_get_method_by_name(
