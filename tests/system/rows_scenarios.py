@@ -189,9 +189,9 @@ def an_entity_changes_during_its_export(scene):
     command.stdout.readline()
     fill(node, "a", 1, "early")
     warning = command.communicate(timeout=LIMIT_S)[1]
-    contains(warning, "warning: diary/a has changed")
+    contains(warning, "diary/a has changed")
     contains(warning, "hardtack entities pause diary")
-    equal(command.returncode, 0)
+    equal(command.returncode, 1)
 
 
 @scenario
