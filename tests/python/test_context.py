@@ -9,6 +9,7 @@ import os
 import re
 import sys
 import time
+from typing import ClassVar
 
 import hardtack
 from support import BUILD, CLI, COOKIE, HERE, PATIENCE, Case, address, folder, run, until
@@ -40,7 +41,7 @@ class Sleeper(Diary, shards=4, idle=0.001):
 
 
 class Stubborn(hardtack.Entity, shards=1):
-    tries = []  # noqa: RUF012
+    tries: ClassVar[list[datetime.datetime]] = []
 
     def plan(self) -> None:
         self.post(self.work)

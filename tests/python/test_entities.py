@@ -329,23 +329,6 @@ class Lives(Case):
         node.host(Pump)
         await node.entity(Pump, "one", timeout=PATIENCE).touch()
 
-    async def test_an_attribute_that_only_a_method_annotates_is_reported(self):
-        class Tally(hardtack.Entity):
-            kept: int = 0
-
-            def __init__(self):
-                self.kept: int = 0
-                self.lost: int = 0
-                self._private: int = 0
-                self.plain = 0
-
-        node = await self.node(entities_alone=True)
-        with self.assertLogs("hardtack", "WARNING") as logs:
-            node.host(Tally)
-        warnings = [line for line in logs.output if "Tally" in line]
-        self.assertEqual(len(warnings), 1)
-        self.assertIn("Tally.lost is not stored", warnings[0])
-
     async def test_a_keyword_of_a_base_is_inherited_or_reported(self):
         class Base(hardtack.Entity, idle=0.01, shards=2):
             def touch(self) -> None: ...

@@ -27,15 +27,15 @@ class Tally(hardtack.Entity):
 
 class Chore(hardtack.Entity):
     done_by: int = 0
-    TRIES = []
+    _TRIES = []
 
     def plan(self) -> int:
         self.post(self.work)
         return os.getpid()
 
     def work(self) -> None:
-        self.TRIES.append(self.id)
-        if len(self.TRIES) == 1:
+        self._TRIES.append(self.id)
+        if len(self._TRIES) == 1:
             sys.exit(2)
         self.done_by = os.getpid()
 

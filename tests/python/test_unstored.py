@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an entity has changed is stored, or a warning names it once."""
+"""What an entity has changed is stored, or the call fails.  A change outside any call is logged."""
 
 import asyncio
 import contextlib
@@ -39,26 +39,36 @@ class Unstored(Case):
             await node.close()
         return [line for line in logged.output if cls.__qualname__ in line]
 
+    async def assert_fails(self, cls, text, **arguments):
+        node = await self.node(entities_alone=True)
+        node.host(cls)
+        for _ in range(2):
+            with self.assertRaisesRegex(hardtack.Failed, text):
+                await node.entity(cls, "a", timeout=PATIENCE).work(**arguments)
+
     async def test_attributes_that_lack_their_annotation(self):
         class Cart(hardtack.Entity):
             articles = []  # noqa: RUF012
-            visits = 0
+            address: Address = Address()
+            count: int = 0
 
             def __init__(self):
                 self.counts = {"rum": [0]}
                 self.total: int = 0
 
-            def work(self) -> None:
-                self.articles.append("rum")
-                self.counts["rum"][0] += 1
-                self.total += 1
-                self.visits += 1
+            def work(self, code: str) -> None:
+                exec(code, {"self": self, "Cart": Cart})  # noqa: S102
 
-        articles, counts, total, visits = sorted(await self.warnings_of(Cart))
-        self.assertRegex(articles, "Cart.articles .* all entities share it")
-        self.assertIn("Cart.counts is changed by a handler, but is not stored.", counts)
-        self.assertIn("Cart.total is not stored, because it is declared only in __init__()", total)
-        self.assertIn("Cart.visits is changed by a handler, but is not stored.", visits)
+        for code, text in {
+            "self.articles.append('rum')": "Cart.articles .* ClassVar",
+            "self.counts['rum'][0] += 1": "Cart.counts is changed by a handler, but is not stored.",
+            "self.total += 1": "Cart.total is changed",
+            "self.is_paid = True": "Cart.is_paid is changed",
+            "self.address.town = 'Hull'": "Cart.address.town is changed",
+            "Cart.count += 1": "Change self.count instead",
+        }.items():
+            with self.subTest(code):
+                await self.assert_fails(Cart, text, code=code)
 
     async def test_a_start_value_of_init(self):
         class Account(hardtack.Entity):
@@ -71,8 +81,7 @@ class Unstored(Case):
             def work(self) -> None:
                 self.debt += 1
 
-        (line,) = await self.warnings_of(Account)
-        self.assertIn("Account.balance loses the value that __init__ gives it", line)
+        await self.assert_fails(Account, "Account.balance would lose the value that __init__ gives it")
 
     async def test_a_change_after_the_answer(self):
         class Account(hardtack.Entity):
@@ -96,21 +105,6 @@ class Unstored(Case):
         (line,) = await self.warnings_of(Account)
         self.assertIn("after its last answer", line)
 
-    async def test_changes_beside_a_stored_attribute(self):
-        class Order(hardtack.Entity):
-            address: Address = Address()
-            price: Price = Price()
-            count: int = 0
-
-            def work(self) -> None:
-                self.address.town = "Hull"
-                self.price = Price(self.price.cents + 1)
-                Order.count += 1
-
-        town, count = sorted(await self.warnings_of(Order))
-        self.assertIn("Order.address.town is changed by a handler", town)
-        self.assertIn("Change self.count instead", count)
-
     async def test_constants_caches_and_connections_get_no_warning(self):
         @dataclasses.dataclass
         class Cart(hardtack.Entity):
@@ -118,6 +112,7 @@ class Unstored(Case):
             seen: ClassVar[list[str]] = []
             key: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
             total: int = 0
+            price: Price = dataclasses.field(default_factory=Price)
 
             def __post_init__(self):
                 self.currency, self.connection, self.waiters, self._cache = "EUR", None, [], {}
@@ -131,6 +126,7 @@ class Unstored(Case):
 
             def work(self) -> None:
                 self.total += self.rate
+                self.price = Price(self.total)
                 self.seen.append(self.id)
                 self._cache[self.total] = 1
                 self.connection = None if self.connection else asyncio.Lock()

@@ -9,18 +9,15 @@ Because this module evaluates only the hints it needs, the hint for a private at
 only for type checking.
 """
 
-import ast
 import builtins
 import contextlib
 import dataclasses
-import dis
 import inspect
 import re
 import sys
-import tokenize
 import types
 import typing
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 _CLASS_VARIABLE = re.compile(r"""['"]?(\w+\.)?ClassVar\b""")
@@ -136,30 +133,3 @@ def of_method(cls: type, attribute: str) -> dict[str, Any]:
     first = next(iter(signature(function).parameters), None)
     module = getattr(inspect.unwrap(function), "__globals__", {})
     return _evaluate({name: hint for name, hint in hints.items() if name != first}, owner, module, variables)
-
-
-def _annotated_in(function: types.FunctionType) -> Iterator[str]:
-    """Yields the attributes that a method annotates, as in `self.x: int`.
-
-    Python discards such annotations, so we parse the source. If that is unavailable, every attribute that __init__ assigns counts.
-    """
-    try:
-        source = inspect.getsource(function)
-        tree = ast.parse("if True:\n" + source if source[:1].isspace() else source)
-    except (OSError, SyntaxError, TypeError, tokenize.TokenError):
-        if function.__name__ == "__init__" and not function.__code__.co_qualname.startswith("__create_fn__"):
-            yield from (step.argval for step in dis.get_instructions(function) if step.opname == "STORE_ATTR")
-        return
-    first = next(iter(signature(function).parameters), None)
-    for node in ast.walk(tree):
-        match node:
-            case ast.AnnAssign(target=ast.Attribute(value=ast.Name(id=owner), attr=name)) if owner == first:
-                yield name
-
-
-def in_methods(cls: type) -> Iterator[tuple[str, str]]:
-    """Yields (attribute, method name) for each attribute that is annotated inside a method, as in `self.total: int = 0`."""
-    for base in cls.__mro__:
-        for attribute, value in vars(base).items() if "_hardtack_base" not in vars(base) else ():
-            if inspect.isfunction(value):
-                yield from ((name, attribute) for name in _annotated_in(value))

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warns when an entity changes data that is not stored.
+"""Fails a call that changes public data that is not stored, before its reply can confirm the change.
 
-The runner compares snapshots of the object from before and after the program's code runs. It does so only for a sample of the calls.
+The runner compares snapshots of the object from before and after the program's code runs. It checks the entity's own attributes in every
+call, and those of its class and its stored dataclasses in a sample of the calls.
 """
 
 import collections
@@ -9,10 +10,10 @@ import dataclasses
 import datetime
 import decimal
 import enum
-import functools
 import itertools
 import uuid
-from collections.abc import Container, Iterator
+from collections.abc import Iterator
+from collections.abc import Set as AbstractSet
 from typing import Any
 
 from . import hints, models
@@ -75,14 +76,12 @@ def _changed(before: Snapshot, after: Snapshot) -> Iterator[str]:
             yield name
 
 
-def _unstored(owner: Any, stored: Container[str], prefix: str) -> Snapshot:
-    """Snapshots the public attributes of `owner` that are not in `stored`, skipping methods and cached properties."""
-    cls = owner if issubclass(type(owner), type) else type(owner)
-    shared = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
+def _unstored(owner: Any, attributes: dict[str, Any], stored: AbstractSet[str], prefix: str) -> Snapshot:
+    """Snapshots the public `attributes` of `owner` that are not in `stored`, skipping methods and cached properties."""
     return {
-        prefix + name: _contents(value)
-        for name, value in (shared if owner is cls else dict(getattr(owner, "__dict__", ()))).items()
-        if name[:1] != "_" and name not in stored and not hasattr(type(shared.get(name)), "__get__")
+        prefix + name: _contents(attributes.get(name))
+        for name in attributes.keys() - stored
+        if name[:1] != "_" and not any(hasattr(type(vars(base).get(name)), "__get__") for base in owner.__mro__)
     }
 
 
@@ -92,48 +91,49 @@ def _is_plain_dataclass(cls: Any) -> bool:
     return source == "<string>" and dataclasses.is_dataclass(cls) and not hasattr(cls, "__post_init__")
 
 
-def snapshot(entity: Entity) -> Snapshot:
-    """Snapshots the public attributes that are not stored: those of the entity, of its class, and of its stored dataclasses."""
-    stored = {field.name for field in shape_of(type(entity)).state.fields}
-    found = _unstored(entity, stored, "") | _unstored(type(entity), (), _OF_CLASS)
-    for name in stored:
-        value: Any = vars(entity).get(name)
-        if _is_plain_dataclass(type(value)):
-            found |= _unstored(value, value.__dataclass_fields__, name + ".")
+def snapshot(entity: Entity, is_deep: bool) -> Snapshot:
+    """Snapshots the entity's public attributes that are not stored. If `is_deep`, includes its class and its stored dataclasses."""
+    cls, stored = type(entity), shape_of(type(entity)).stored_names
+    found = _unstored(cls, vars(entity), stored, "")
+    if is_deep:
+        shared = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
+        found |= _unstored(cls, shared, set(), _OF_CLASS)
+        for name in stored:
+            value: Any = vars(entity).get(name)
+            if _is_plain_dataclass(type(value)):
+                found |= _unstored(type(value), getattr(value, "__dict__", {}), value.__dataclass_fields__.keys(), name + ".")
     return found
 
 
-@functools.cache
-def _warn_of_attribute(cls: Any, key: str) -> None:
-    name = key.removeprefix(_OF_CLASS)
-    fault = f"{cls.__qualname__}.{name} is changed by a handler, but is not stored"
-    cure = "To store it, annotate it in the body of its class."
-    if name == key:
-        if name not in dict(hints.in_methods(cls)):  # host() has already warned about attributes annotated in methods.
-            warn_once(f"{fault}.  {cure}  Otherwise, begin its name with an underscore.")
-    elif any(field.name == name for field in shape_of(cls).state.fields):
-        warn_once(f"{fault}, because the change is made to the class.  Change self.{name} instead.")
-    elif not hints.is_annotated(cls, name):
-        warn_once(f"{fault}, and all entities share it.  {cure}  To share it, annotate it as a ClassVar.")
-
-
-def check_handler(entity: Entity, before: Snapshot) -> None:
-    cls: Any = type(entity)
-    for key in _changed(before, snapshot(entity)):
-        _warn_of_attribute(cls, key)
+def find_change(entity: Entity, before: Snapshot, is_deep: bool) -> str:
+    """Returns an error message if a handler has changed an attribute in the snapshot `before` or has added one, and otherwise nothing."""
+    cls = type(entity)
+    for key in _changed(before, snapshot(entity, is_deep)):
+        name, cure = key.removeprefix(_OF_CLASS), "To store it, annotate it in the body of its class."
+        if name == key:
+            cure += "  Otherwise, begin its name with an underscore."
+        elif name in shape_of(cls).stored_names:
+            cure = f"Change self.{name} instead of the class."
+        elif hints.is_annotated(cls, name):
+            continue
+        else:
+            cure += "  To share it between all entities, annotate it as a ClassVar."
+        shape_of(cls).runs.clear()  # Keep sampling every call, so that the mistake never starts to pass.
+        return f"{cls.__qualname__}.{name} is changed by a handler, but is not stored.  {cure}"
+    return ""
 
 
 def start_values(entity: Entity) -> Snapshot:
     """Snapshots the stored attributes for check_init(). In a dataclass, skips those with a factory, which __init__ calls again."""
     shape = shape_of(type(entity))
-    names = {field.name for field in shape.state.fields} - set(shape.factories if dataclasses.is_dataclass(entity) else ())
+    names = shape.stored_names - set(shape.factories if dataclasses.is_dataclass(entity) else ())
     return {name: _contents(value) for name, value in vars(entity).items() if name in names}
 
 
 def check_init(entity: Entity, before: Snapshot) -> None:
     for name in _changed(before, start_values(entity)):
-        warn_once(
-            f"{type(entity).__qualname__}.{name} loses the value that __init__ gives it.  "
+        raise TypeError(
+            f"{type(entity).__qualname__}.{name} would lose the value that __init__ gives it.  "
             "Give it a default in the body of the class, or set it in on_start()."
         )
 
