@@ -124,9 +124,14 @@ class NewerFields(Logged):
         self.assertEqual(self.floor_after(dataclasses.replace), 0)
         self.assert_warned()
 
-    def test_slots_drop_them(self):
-        self.assertEqual(self.floor_after(lambda value: value, slots=True), 0)
-        self.assert_warned()
+    def test_slots_keep_them_without_leaking(self):
+        def load_others(value):
+            for _ in range(1000):
+                load(type(value), save(self.Newer("Dock", 4)))
+            return value
+
+        self.assertEqual(self.floor_after(load_others, slots=True), 3)
+        self.assertLess(len(hardtack.restorer.unknown_fields._entries), 200)
 
     def test_an_assignment_keeps_them(self):
         def move(value):

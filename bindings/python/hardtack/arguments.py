@@ -43,8 +43,7 @@ def warn_of_newer_fields(declared: type) -> None:
     """
     warn_once(
         f"Stored values of {declared.__qualname__} have fields that this code does not know, and a value is now being stored "
-        "without them.  dataclasses.replace() and slots=True drop such fields.  If newer code needs them, use a class "
-        "without slots, and assign to its attributes instead of copying it."
+        "without them.  dataclasses.replace() drops such fields.  If newer code needs them, assign to the attributes instead."
     )
 
 

@@ -515,14 +515,17 @@ static void
 put_unknown(const struct encoder *e, ProtobufCMessage *m, PyObject *object)
 {
     PyObject *bytes = PyObject_GetAttrString(object, HTPY_UNKNOWN);
-    const ProtobufCMessage *rest =
-        bytes != NULL && PyBytes_Check(bytes)
-            ? protobuf_c_message_unpack(&htpy_opaque,
-                                        hti_arena_allocator(e->arena),
-                                        (size_t)PyBytes_Size(bytes),
-                                        (uint8_t *)PyBytes_AsString(bytes))
-            : NULL;
+    const ProtobufCMessage *rest = NULL;
 
+    if (bytes == NULL) {
+        PyErr_Clear();
+        bytes = htpy_unknown_fields("get", object, NULL);
+    }
+    if (bytes != NULL && PyBytes_Check(bytes)) {
+        rest = protobuf_c_message_unpack(
+            &htpy_opaque, hti_arena_allocator(e->arena),
+            (size_t)PyBytes_Size(bytes), (uint8_t *)PyBytes_AsString(bytes));
+    }
     if (rest != NULL) {
         m->n_unknown_fields = rest->n_unknown_fields;
         m->unknown_fields = rest->unknown_fields;
