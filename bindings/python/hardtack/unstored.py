@@ -61,9 +61,9 @@ def _flatten(value: Any, depth: int) -> Iterator[Any]:
         yield from _flatten(part, depth + 1)
 
 
-def _contents(value: Any) -> list[Any] | None:
+def _contents(value: Any, most: int = VALUES_MAX) -> list[Any] | None:
     try:
-        return list(itertools.islice(_flatten(value, 0), VALUES_MAX))
+        return list(itertools.islice(_flatten(value, 0), most))
     except Exception:  # noqa: BLE001  # another thread may be changing the value, and a check must never fail a call
         return None
 
@@ -76,10 +76,10 @@ def _changed(before: Snapshot, after: Snapshot) -> Iterator[str]:
             yield name
 
 
-def _unstored(owner: Any, attributes: dict[str, Any], stored: AbstractSet[str], prefix: str) -> Snapshot:
+def _unstored(owner: Any, attributes: dict[str, Any], stored: AbstractSet[str], prefix: str, most: int = VALUES_MAX) -> Snapshot:
     """Snapshots the public `attributes` of `owner` that are not in `stored`, skipping methods and cached properties."""
     return {
-        prefix + name: _contents(attributes.get(name))
+        prefix + name: _contents(attributes.get(name), most)
         for name in attributes.keys() - stored
         if name[:1] != "_" and not any(hasattr(type(vars(base).get(name)), "__get__") for base in owner.__mro__)
     }
@@ -92,9 +92,12 @@ def _is_plain_dataclass(cls: Any) -> bool:
 
 
 def snapshot(entity: Entity, is_deep: bool) -> Snapshot:
-    """Snapshots the entity's public attributes that are not stored. If `is_deep`, includes its class and its stored dataclasses."""
+    """Snapshots the entity's public attributes that are not stored.
+
+    Unless `is_deep`, it has only scalars and the lengths of containers, and omits the class and the stored dataclasses.
+    """
     cls, stored = type(entity), shape_of(type(entity)).stored_names
-    found = _unstored(cls, vars(entity), stored, "")
+    found = _unstored(cls, vars(entity), stored, "", VALUES_MAX if is_deep else 1)
     if is_deep:
         shared = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
         found |= _unstored(cls, shared, set(), _OF_CLASS)
