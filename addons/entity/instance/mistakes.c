@@ -110,6 +110,17 @@ void hte_warn_of_late_change(ht_actor *self, const char *name)
         name);
 }
 
+void hte_warn_of_late_failure(ht_actor *self, const char *name)
+{
+    char type[HTE_TYPE_MAX + 1];
+
+    ht_log_mistake_once(
+        ht_actor_node(self), type_of(name, type),
+        "%s fails a post that has already finished, so it is not retried; let "
+        "the method return hardtack.Empty, and reply when its work is done",
+        name);
+}
+
 void hte_warn_of_no_reply(ht_actor *self, const char *name)
 {
     char type[HTE_TYPE_MAX + 1];

@@ -25,6 +25,7 @@ bool hte_has_valid_text(const ProtobufCMessageDescriptor *descriptor,
 
 void hte_warn_of_unstored(ht_actor *self, const char *name);
 void hte_warn_of_late_change(ht_actor *self, const char *name);
+void hte_warn_of_late_failure(ht_actor *self, const char *name);
 void hte_warn_of_no_reply(ht_actor *self, const char *name);
 
 /* Warns that a bound of a row range does not start with the range's prefix. */
