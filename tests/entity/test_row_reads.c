@@ -384,21 +384,18 @@ TEST(test_a_post_with_a_short_timeout_outlasts_a_short_outage)
     CHECK(pages.failed == 0 && pages.good == 1);
 }
 
-/* Three reads of 15 s each would exceed the 30 s of a cast. */
-TEST(test_a_stream_survives_a_cast_whose_reads_all_fail)
+/* The outage outlasts several reads, and the 30 s of a cast. */
+TEST(test_casts_that_read_outlast_a_long_outage)
 {
-    static struct world_reader stream;
-
     start_filled();
-    stream = (struct world_reader){.name = A};
-    world_open(0, &stream, FOLLOWING(.after = 0));
-    world_run(200);
     reads.error = HT_EFAILED;
-    BEGIN(0, READ, A, .method = "Try", .cast = true);
-    world_run(HTE_POST_MS + 6000);
-    CHECK(pages.failed == 3 && !stream.ended);
-    world_close(&stream);
-    world_run(200);
+    for (unsigned i = 0; i < 3; i++) {
+        BEGIN_LIST(.cast = true);
+    }
+    world_run(2 * HTE_POST_MS + 6000);
+    reads.error = HT_OK;
+    world_run(3000);
+    CHECK(pages.failed == 0 && pages.good == 3);
 }
 
 TEST(test_a_refused_read_is_not_retried)

@@ -9,7 +9,8 @@
  * renewals, and so break the streams and calls of every other entity.
  *
  * A read that fails is retried until its time runs out, unless the storage has
- * refused it for good or the node is leaving. */
+ * refused it for good or the node is leaving.  If the time runs out during a
+ * cast, the cast starts over. */
 #include "addons/entity/base/row_merge.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/host/rows.h"
@@ -64,11 +65,17 @@ static void read_free(struct read *read)
 }
 
 /* Sends the result of a read to the actor.  If the letter cannot be allocated,
- * stop the actor, since it would otherwise wait forever. */
+ * stop the actor, since it would otherwise wait forever.
+ *
+ * A cast has no caller to report a timeout to, so we stop the actor then too.
+ * That discards the handler's changes, and the front resends the cast. */
 static void
 answer(struct hte_entity *e, uint64_t number, ht_err err, ht_bytes page)
 {
-    struct hte_letter *letter = hte_letter_new(HTE_READ_ROWS, number, "", page);
+    struct hte_letter *letter =
+        err == HT_ETIMEDOUT && hte_entity_can_rerun_cast(e)
+            ? NULL
+            : hte_letter_new(HTE_READ_ROWS, number, "", page);
 
     if (letter == NULL) {
         hte_entity_stop(e);
