@@ -165,16 +165,20 @@ static void
 list_field(const struct listing *l, const struct hte_views *v, const Field *was)
 {
     const Field *next = hte_view_field(&v->next, was->number);
+    const Field *other = hte_newly_replaced_by(v, was);
     enum hte_verdict verdict = hte_views_judge(v, was);
     char types[HTE_FINDING_MAX];
 
     if (next == NULL) {
         if (!hte_is_marker(was)) {
-            report(l,
-                   hte_newly_replaced_by(v, was) != NULL ? HTE_MISREAD
-                                                         : HTE_NOTED,
+            report(l, other != NULL ? HTE_MISREAD : HTE_NOTED,
                    "the field %s%s was removed", v->path, was->name);
         }
+        return;
+    }
+    if (other != NULL) {
+        report(l, HTE_MISREAD, "the field %s%s has moved from number %u to %u",
+               v->path, was->name, was->number, other->number);
         return;
     }
     if (verdict != HTE_SILENT) {
@@ -231,6 +235,7 @@ static void list_message(struct listing *l, const struct hte_views *v)
 
         list_field(l, v, was);
         if (hte_views_judge(v, was) != HTE_MISREAD &&
+            hte_newly_replaced_by(v, was) == NULL &&
             hte_views_descend(v, was, &inner) && is_new_pair(l, &inner)) {
             list_message(l, &inner);
         }

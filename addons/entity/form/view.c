@@ -207,12 +207,32 @@ bool hte_is_marker(const Field *field)
            strcmp(field->name + len - strlen(HTE_MARKER), HTE_MARKER) == 0;
 }
 
+static const Field *field_named(const Message *message, const char *name)
+{
+    for (size_t i = 0; i < message->n_fields; i++) {
+        if (strcmp(message->fields[i]->name, name) == 0) {
+            return message->fields[i];
+        }
+    }
+    return NULL;
+}
+
 const Field *hte_newly_replaced_by(const struct hte_views *v, const Field *was)
 {
-    if (v->is_taken || hte_is_marker(was) ||
-        hte_field_in(v->now.message, was->number) == NULL ||
-        hte_view_field(&v->next, was->number) != NULL) {
+    const Field *now = hte_field_in(v->now.message, was->number);
+    const Field *heir = hte_view_field(&v->next, was->number);
+
+    if (v->is_taken || hte_is_marker(was) || now == NULL ||
+        hte_field_in(v->next.taken, was->number) != NULL) {
         return NULL;
+    }
+    /* If the number is still in use, fields may have been swapped or shifted.
+     * A rename differs from that in lacking one of the two names. */
+    if (heir != NULL) {
+        return strcmp(now->name, heir->name) != 0 &&
+                       field_named(v->now.message, heir->name) != NULL
+                   ? field_named(v->next.message, now->name)
+                   : NULL;
     }
     for (size_t i = 0; i < v->next.message->n_fields; i++) {
         const Field *next = v->next.message->fields[i];

@@ -69,10 +69,10 @@ struct hte_enums hte_views_enums(const struct hte_views *v, const Field *was);
  * a oneof in the new code. */
 bool hte_newly_exclude(const struct hte_views *v, uint32_t a, uint32_t b);
 bool hte_newly_requires(const struct hte_views *v, const Field *next);
-/* If the new code removes the old field `was`, returns a field that it adds in
- * the same release and that may be meant to hold the same value, or NULL.  That
- * is a field of the same name or, since Python derives numbers from names, any
- * new Python attribute of a compatible type. */
+/* Returns the field of the new code that may be meant to hold the value of the
+ * old field `was` but has another number, or NULL.  That is a field of the same
+ * name or, since Python derives numbers from names, any new attribute of a
+ * compatible type in a release that removes `was`. */
 const Field *hte_newly_replaced_by(const struct hte_views *v, const Field *was);
 /* Returns whether the new code removes this table and adds another, which is
  * what renaming a table looks like. */
