@@ -23,6 +23,11 @@ DECLARE
   size bigint;
   value bytea;
 BEGIN
+  -- A large row may be compressed.  Copy it once, or each get_byte() would decompress it again.
+  IF length(m) > 256 THEN
+    m := substr(m, 1);
+  END IF;
+
   -- For a malformed message, the loop ends with `i` being NULL or different from length(m), or get_byte() fails.
   WHILE i < length(m) LOOP
     tag := get_byte(m, i);
@@ -46,11 +51,6 @@ BEGIN
         i := nullif(i + 1, start + 11);  -- A varint has at most 10 bytes.
       END LOOP;
     ELSIF tag & 7 = 2 THEN
-      -- Strings and lists are what makes a row large.  Copy the row at the first one, or each
-      -- get_byte() might decompress it again.
-      IF size IS NULL THEN
-        m := substr(m, 1);
-      END IF;
       size := get_byte(m, start);
       IF size > 127 THEN
         size := size & 127;
