@@ -33,7 +33,10 @@ extern "C" {
  * Each field that is set in `from` is handled according to its type:
  *
  *   number, string, bytes  Replaces the existing value.
- *   message                Is merged recursively.
+ *   message                Is merged recursively, except that a Timestamp,
+ *                          Duration, Any, wrapper such as BoolValue, or single
+ *                          value of google.type, such as Money, LatLng or Date,
+ *                          replaces the existing value.
  *   repeated field         Its elements are appended.
  *   map                    Each entry replaces the entry with the same key, or
  *                          is appended if there is none.
