@@ -121,6 +121,9 @@ static void list_traits(const struct listing *l,
     if (hte_newly_is_set(v, was)) {
         report(l, HTE_MISREAD, "the list %s%s has become a set", v->path,
                was->name);
+    } else if (hte_newly_is_map(v, was)) {
+        report(l, HTE_MISREAD, "the list %s%s has become a map", v->path,
+               was->name);
     }
 }
 

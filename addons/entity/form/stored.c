@@ -105,7 +105,7 @@ static void check_set(const struct search *s,
                "stores %s%s as a list, whose order and duplicates a set loses",
                v->path, was->name);
     } else if (!hte_views_is_migration_input(v, was) &&
-               hte_has_duplicates(was, packed)) {
+               hte_has_duplicates(was, packed, false)) {
         report(s, "let the migration take that field",
                "stores %s%s as a list with duplicates, which a set loses",
                v->path, was->name);
@@ -128,6 +128,11 @@ static void check_context(const struct search *s,
     }
     if (hte_newly_is_set(v, was) && has_field(packed, was->number)) {
         check_set(s, v, was, packed);
+    }
+    if (hte_newly_is_map(v, was) && hte_has_duplicates(was, packed, true)) {
+        report(s, "add a migration that takes its old type",
+               "stores %s%s as a list with duplicate keys, which a map loses",
+               v->path, was->name);
     }
     if (hte_newly_lacks_none(v, was) && !has_field(packed, was->number) &&
         ((marker = hte_marker_of(v->was.message, was)) == NULL ||

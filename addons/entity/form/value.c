@@ -176,6 +176,19 @@ add_items(struct hti_bytes *items, const struct hte_field *field, uint32_t wire)
     }
 }
 
+/* Appends an ht_bytes to `items` for the key of a map entry.  It is empty if
+ * the entry omits its key. */
+static void add_key(struct hti_bytes *items, ht_bytes entry)
+{
+    ht_bytes key = {entry.data, 0};
+    struct hte_field field;
+
+    while (hte_field_next(&entry, &field)) {
+        key = field.number == 1 ? field.whole : key;
+    }
+    hti_bytes_put(items, &key, sizeof(key));
+}
+
 static int compare_items(const void *one, const void *other)
 {
     const ht_bytes *a = one, *b = other;
@@ -186,7 +199,7 @@ static int compare_items(const void *one, const void *other)
     return memcmp(a->data, b->data, a->len);
 }
 
-bool hte_has_duplicates(const Field *list, ht_bytes packed)
+bool hte_has_duplicates(const Field *list, ht_bytes packed, bool by_key)
 {
     const size_t size = sizeof(ht_bytes);
     struct hti_bytes items = {0};
@@ -194,7 +207,9 @@ bool hte_has_duplicates(const Field *list, ht_bytes packed)
     bool found;
 
     while (hte_field_next(&packed, &field)) {
-        if (field.number == list->number) {
+        if (field.number == list->number && by_key) {
+            add_key(&items, field.value);
+        } else if (field.number == list->number) {
             add_items(&items, &field, wire_of(list));
         }
     }

@@ -31,8 +31,9 @@ bool hte_may_have_written(const Field *field, uint32_t wire);
 const char *hte_type_text(const Field *field, char text[HTE_TYPE_BYTES]);
 
 /* Returns whether any two items of the repeated field `list` have identical
- * bytes in the serialized message.  Also returns true if out of memory. */
-bool hte_has_duplicates(const Field *list, ht_bytes packed);
+ * bytes in the serialized message.  If by_key is set, the items are messages,
+ * and only their field 1 is compared.  Also returns true if out of memory. */
+bool hte_has_duplicates(const Field *list, ht_bytes packed, bool by_key);
 
 /* A field's enum type in each of the three schemas of a struct hte_change.  Any
  * of them may be NULL. */

@@ -8,6 +8,7 @@
 #include "base/text/utf8.h"
 #include "proto/pb.h"
 #include "typed/describe.h"
+#include "typed/field.h"
 
 const Field *hte_field_in(const Message *message, uint32_t number)
 {
@@ -315,6 +316,22 @@ static bool trait_changes(const struct hte_views *v,
 bool hte_newly_is_set(const struct hte_views *v, const Field *was)
 {
     return was->repeated && trait_changes(v, was->number, HTI_TRAIT_SET, true);
+}
+
+static bool is_map(const struct hte_view *view, uint32_t number)
+{
+    const Field *field = hte_field_in(view->message, number);
+
+    return field != NULL && field->repeated &&
+           hti_is_map_entry_name(view->message->name, field->name,
+                                 field->type_name);
+}
+
+bool hte_newly_is_map(const struct hte_views *v, const Field *was)
+{
+    return was->repeated && !hte_views_is_migration_input(v, was) &&
+           !is_map(&v->was, was->number) && !is_map(&v->now, was->number) &&
+           is_map(&v->next, was->number);
 }
 
 bool hte_newly_lacks_none(const struct hte_views *v, const Field *was)

@@ -77,6 +77,8 @@ const Field *hte_newly_replaced_by(const struct hte_views *v, const Field *was);
 /* Returns whether the new code removes this table and adds another, which is
  * what renaming a table looks like. */
 bool hte_newly_replaces_table(const struct hte_change *c, ht_bytes name);
+/* Returns whether the old field `was` has changed from a list to a map. */
+bool hte_newly_is_map(const struct hte_views *v, const Field *was);
 /* These two functions return whether the old field `was` has changed from a
  * list to a set, and whether it no longer allows None. */
 bool hte_newly_is_set(const struct hte_views *v, const Field *was);
