@@ -77,7 +77,8 @@ static const ht_entity_storage *wrap_storage(void)
     static ht_entity_storage storage;
 
     more = *way_rows_storage.more;
-    rows = (struct hte_rows_storage){more.rows->write, read_rows};
+    rows =
+        (struct hte_rows_storage){.write = more.rows->write, .read = read_rows};
     more.of = &storage;
     more.rows = &rows;
     storage = way_rows_storage;

@@ -431,7 +431,8 @@ static void keep_records(void *storage,
     done(arg, record->due_ms != 0 ? HT_EARGS : HT_OK, NULL, 0);
 }
 
-static const struct hte_rows_storage row_ops = {to_write_rows, to_read_rows};
+static const struct hte_rows_storage row_ops = {.write = to_write_rows,
+                                                .read = to_read_rows};
 static const struct ht_entity_storage_more with_rows = {
     &way_rows_storage, keep_records, keep_records, &row_ops};
 

@@ -76,6 +76,10 @@ struct hte_search {
     unsigned failures;
     char failure[HTE_REFUSAL_MAX]; /* describes the first failed migration */
     struct hte_row_search rows;
+    /* The names of the tables whose SQL views, if they exist, would misread new
+     * rows.  Each ends in a NUL, and view_at is the offset of the next one. */
+    struct hti_bytes views;
+    size_t view_at;
 };
 
 /* The state of one compatibility check. */

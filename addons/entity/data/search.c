@@ -309,6 +309,43 @@ static void read_rows(struct hte_compat_check *review)
                           review);
 }
 
+/* ---- SQL views ----------------------------------------------------------- */
+
+/* Returns the next table whose view we must look for, or NULL. */
+static const char *next_view(const struct hte_search *s)
+{
+    return s->view_at < s->views.len ? (const char *)s->views.data + s->view_at
+                                     : NULL;
+}
+
+static void
+on_view(void *arg, ht_err err, const ht_entity_record *views, size_t count)
+{
+    struct hte_compat_check *review = arg;
+    char why[HTE_FINDING_MAX];
+
+    if (!end_wait(review) || err != HT_OK) {
+        return;
+    }
+    if (count > 0) {
+        (void)hti_utf8_format(why, sizeof(why),
+                              "the SQL view \"%s\" would misread the rows of "
+                              "the new code; drop it, and run `hardtack "
+                              "entities sql %s` after the upgrade",
+                              views->id, review->type->name);
+        hte_compat_check_refuse(review, NULL, why);
+    }
+    review->search.view_at += strlen(next_view(&review->search)) + 1;
+    note_progress(review);
+}
+
+static void find_view(struct hte_compat_check *review)
+{
+    review->waits = true;
+    hte_storage_find_view(review->type, next_view(&review->search), on_view,
+                          review);
+}
+
 /* ---- the migration ------------------------------------------------------- */
 
 /* Handles the result of a trial migration.  If the migration failed, `records`
@@ -433,7 +470,7 @@ static bool needs_records(const struct hte_compat_check *review)
 
     return !review->is_rollback && review->type->abilities.list &&
            !is_decided(review) &&
-           (s->copy.len > 0 || needs_rows(review) ||
+           (s->copy.len > 0 || needs_rows(review) || next_view(s) != NULL ||
             (!s->at_end && (review->suspects_count > 0 ||
                             review->dropped != 0 || s->needs_migration)));
 }
@@ -477,6 +514,7 @@ bool hte_search_step(struct hte_compat_check *review)
     if (!review->waits) {
         (s->copy.len > 0      ? try_migration
          : needs_rows(review) ? read_rows
+         : s->at_end          ? find_view
                               : read_page)(review);
     }
     return true;
@@ -493,5 +531,6 @@ void hte_search_reset(struct hte_compat_check *review)
     hti_bytes_fini(&review->search.copy);
     hti_bytes_fini(&review->search.rows.prefixes);
     hti_bytes_fini(&review->search.rows.ids);
+    hti_bytes_fini(&review->search.views);
     review->search = (struct hte_search){0};
 }
