@@ -10,6 +10,7 @@
 
 #include "addons/entity/inner.pb-c.h"
 #include "base/os/clock.h"
+#include "base/text/utf8.h"
 #include "cli/data/batch.h"
 #include "cli/data/line.h"
 #include "cli/data/texts.h"
@@ -35,8 +36,8 @@ struct importing {
     Hardtack__Entity__ScanReply *page;
     Hardtack__Admin__Description *description;
     struct data_texts *texts;
-    bool literal;
-    json_t *warned; /* the set of fields that on_unset() has warned about */
+    bool literal, defaults;
+    char ambiguity[DATA_WHY_MAX]; /* set by on_unset() */
     /* Used when importing records.  `uncounted` is the number of records since
      * the last count line.  `whole` is set if any count line belonged to a
      * complete export rather than a partial one. */
@@ -56,8 +57,12 @@ const ht_setting data_import_options[] = {
     {.name = "literal",
      CLI_OPTION(BOOL, data_given, literal),
      .help = "For entities written in Python: import [] as an empty list, and "
-             "null as None.  Normally, [] and null mean that the attribute has "
-             "its default value, as they do in an exported file."},
+             "null as None, even if the attribute has another default."},
+    {.name = "defaults",
+     CLI_OPTION(BOOL, data_given, defaults),
+     .help = "For entities written in Python: give such an attribute its "
+             "default instead.  Use this for a file exported by release 0.12.0 "
+             "or earlier."},
     {.name = NULL}};
 
 /* Writes the entities that precede the current line, and then reports that line
@@ -167,10 +172,7 @@ static int describe(struct importing *im, const char *id)
         return EXIT_FAILED;
     }
     im->texts = data_texts_new(im->description);
-    im->warned = json_object();
-    return im->texts != NULL && im->warned != NULL
-               ? EXIT_OK
-               : cli_fail("%s", ht_strerror(HT_ENOMEM));
+    return im->texts != NULL ? EXIT_OK : cli_fail("%s", ht_strerror(HT_ENOMEM));
 }
 
 /* Sets up the import, once the first line has shown whether it is raw. */
@@ -210,17 +212,11 @@ static void
 on_unset(const Hardtack__Admin__Field *field, const char *path, void *arg)
 {
     struct importing *im = arg;
-    char key[32];
 
-    (void)snprintf(key, sizeof(key), "%p", (const void *)field);
-    if (json_object_get(im->warned, key) == NULL) {
-        (void)json_object_set_new(im->warned, key, json_true());
-        data_progress_end();
-        cli_error("line %" PRIu64
-                  ": warning: %s is read as not set, so it gets "
-                  "its default, which is not %s; --literal reads it as written",
-                  im->lines.number, path, field->repeated ? "empty" : "None");
-    }
+    (void)hti_utf8_format(im->ambiguity, sizeof(im->ambiguity),
+                          "%s could mean %s, or the attribute's default; pass "
+                          "--literal for the former, or --defaults",
+                          path, field->repeated ? "empty" : "None");
 }
 
 /* Encodes the JSON state on this line, validates it, and adds the entity to the
@@ -232,7 +228,7 @@ static int import_state(struct importing *im, const struct data_line *line)
         JSON_PB_EXACT,
         {line->json, {im->lines.text.data, im->lines.text.len}},
         im->literal,
-        on_unset,
+        im->defaults ? NULL : on_unset,
         im};
     uint8_t *data = NULL;
     size_t len = 0;
@@ -249,6 +245,10 @@ static int import_state(struct importing *im, const struct data_line *line)
                              line->state, how, &data, &len, error);
     if (err != HT_OK) {
         return refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
+    }
+    if (im->ambiguity[0] != '\0') {
+        free(data);
+        return refuse_line(im, im->ambiguity);
     }
     if (!data_texts_check(im->texts, im->page->message_type,
                           (ht_bytes){data, len}, why)) {
@@ -383,7 +383,8 @@ static int import_file(struct data_given *in, FILE *file)
                            .type = in->cli.arguments[0],
                            .lines.file = file,
                            .raw = in->raw,
-                           .literal = in->literal};
+                           .literal = in->literal,
+                           .defaults = in->defaults};
     int code;
 
     if ((im.batch = data_batch_new(im.client, im.type)) == NULL) {
@@ -403,7 +404,6 @@ static int import_file(struct data_given *in, FILE *file)
                   "a post that was delivered after the export is sent again",
                   im.due_posts, im.due_posts == 1 ? "" : "s");
     }
-    json_decref(im.warned);
     data_lines_fini(&im.lines);
     data_texts_free(im.texts);
     hardtack__admin__description__free_unpacked(im.description, NULL);

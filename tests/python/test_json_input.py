@@ -83,10 +83,10 @@ class JsonInput(Case):
     async def test_empty_and_null_in_an_import(self):
         await self.start()
         state = '{"channels":[],"limits":{},"note":null,"plain":[],"seats":null,"lines":[{"tags":[]},{"tags":[]}]}'
-        order, warnings = await self.imported(state)
+        self.assertIn("could mean", await self.imports(f'{{"id":1,"state":{state}}}', status=1))
+        order, warnings = await self.imported(state, "--defaults")
         self.assertEqual((order.channels, order.limits, order.note, order.lines), (["mail"], {"day": 1}, "none", [Line()] * 2))
-        named = [line.split("warning: ")[1].split()[0] for line in warnings.splitlines()]
-        self.assertEqual(named, ["channels", "limits", "note", "lines[0].tags"])
+        self.assertNotIn("channels", await self.command("entities", "export", "order"))
 
         order, warnings = await self.imported(state, "--literal")
         self.assertEqual((order.channels, order.limits, order.note, order.lines[0].tags, warnings), ([], {}, None, [], ""))
