@@ -65,6 +65,14 @@ static const ht_section sections[] = {
     {.name = NULL},
 };
 
+/* Returns whether a message from dlerror() says that the plugin needs a
+ * function or a library of Hardtack that this release does not have. */
+static bool needs_another_release(const char *message)
+{
+    return strstr(message, "undefined symbol: ht_") != NULL ||
+           strncmp(message, "libhardtack", strlen("libhardtack")) == 0;
+}
+
 /* Opens a plugin with dlopen().  Uses the in-memory copy in code->fd, unless
  * code->not_kept gives a reason to use the file at `path`.  On failure, sets
  * `error` and returns NULL.
@@ -95,9 +103,9 @@ static void *open_object(const char *path, const struct hti_code *code)
     }
     snprintf(error, sizeof(error), "cannot load the plugin %s: %s%s", path,
              message,
-             strstr(message, "undefined symbol: ht_") == NULL
-                 ? ""
-                 : "; compile it again for release " HT_VERSION);
+             needs_another_release(message)
+                 ? "; compile it again for release " HT_VERSION
+                 : "");
     return NULL;
 }
 

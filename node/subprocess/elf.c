@@ -2,8 +2,10 @@
 /* elf.c - checks an ELF file before it is loaded.  See elf.h. */
 #include "node/subprocess/elf.h"
 
+#include <hardtack/plugin.h>
 #include <link.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -174,4 +176,67 @@ enum hti_elf hti_elf_check(int fd, uint64_t size)
         return HTI_ELF_TRUNCATED;
     }
     return check_segments(&file);
+}
+
+/* ---- the release of a plugin --------------------------------------------- */
+
+static bool read_section(const struct file *file,
+                         const ElfW(Ehdr) * head,
+                         unsigned index,
+                         ElfW(Shdr) * ret)
+{
+    return index < head->e_shnum &&
+           read_at(file, head->e_shoff + index * sizeof(*ret), ret,
+                   sizeof(*ret));
+}
+
+/* Searches a symbol table for the definition of ht_plugin_main. */
+static bool find_plugin_main(const struct file *file,
+                             const ElfW(Shdr) * symbols,
+                             const ElfW(Shdr) * names,
+                             ElfW(Sym) * ret)
+{
+    static const char wanted[] = "ht_plugin_main";
+    char name[sizeof(wanted)];
+
+    for (uint64_t i = 0; i < symbols->sh_size / sizeof(*ret) &&
+                         read_at(file, symbols->sh_offset + i * sizeof(*ret),
+                                 ret, sizeof(*ret));
+         i++) {
+        if (ret->st_shndx != SHN_UNDEF &&
+            read_at(file, names->sh_offset + ret->st_name, name,
+                    sizeof(name)) &&
+            memcmp(name, wanted, sizeof(name)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+unsigned hti_elf_plugin_abi(int fd, uint64_t size)
+{
+    const struct file file = {.fd = fd, .size = size};
+    ElfW(Ehdr) head;
+    ElfW(Shdr) symbols = {0}, names, data;
+    ElfW(Sym) symbol;
+    unsigned abi;
+
+    if (!read_at(&file, 0, &head, sizeof(head))) {
+        return 0;
+    }
+    for (unsigned i = 0; symbols.sh_type != SHT_DYNSYM; i++) {
+        if (!read_section(&file, &head, i, &symbols)) {
+            return 0;
+        }
+    }
+    return read_section(&file, &head, symbols.sh_link, &names) &&
+                   find_plugin_main(&file, &symbols, &names, &symbol) &&
+                   read_section(&file, &head, symbol.st_shndx, &data) &&
+                   data.sh_type == SHT_PROGBITS &&
+                   read_at(&file,
+                           data.sh_offset + (symbol.st_value - data.sh_addr) +
+                               offsetof(ht_plugin, abi),
+                           &abi, sizeof(abi))
+               ? abi
+               : 0;
 }

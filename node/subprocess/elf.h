@@ -25,4 +25,9 @@ enum hti_elf {
 /* Checks and classifies the open file `fd`, which is `size` bytes long. */
 enum hti_elf hti_elf_check(int fd, uint64_t size);
 
+/* Returns the value of ht_plugin_main.abi in a plugin's file, without running
+ * any of its code.  Returns 0 if only loading the plugin can tell, for example
+ * because a C++ constructor fills in that struct. */
+unsigned hti_elf_plugin_abi(int fd, uint64_t size);
+
 #endif /* HTI_NODE_SUBPROCESS_ELF_H */

@@ -20,6 +20,7 @@ static void check(int fd, size_t size)
     ElfW(Ehdr) head;
     ElfW(Phdr) segment;
 
+    (void)hti_elf_plugin_abi(fd, size);
     if (kind != HTI_ELF_WHOLE && kind != HTI_ELF_ORIGIN &&
         kind != HTI_ELF_DLADDR) {
         return;
