@@ -143,10 +143,11 @@ static ht_err meet(struct hti_child *child, const ht_config *given)
         err = HT_EPROTO;
     }
     if (err != HT_OK) {
-        return hti_start_fail(err, "cannot join the parent node: %s",
-                              err == HT_EPROTO
-                                  ? "its release of Hardtack does not fit ours"
-                                  : ht_strerror(err));
+        return hti_start_fail(
+            err, "cannot join the parent node: %s",
+            err == HT_EPROTO ? "its release of Hardtack does not fit ours; "
+                               "run release " HT_VERSION " in the parent too"
+                             : ht_strerror(err));
     }
     /* The process may have been executed through /proc/self/fd, in which case
      * the kernel named it after the descriptor.  Give it a meaningful name. */
