@@ -104,27 +104,92 @@ TEST(test_a_cut_during_a_move_loses_nothing)
     }
 }
 
-TEST(test_a_hub_moves_eight_links_at_a_time)
+/* ---- a hub -------------------------------------------------------------- */
+
+#define PEERS 24
+
+/* These have all dialled `acceptor`, which is the hub. */
+static struct pipe_node *peers[PEERS];
+static struct probe on_peers[PEERS];
+
+static void connect_hub(void)
 {
-    enum { PEERS = 24 };
-    struct hti_link *link;
+    begin(3);
+    pipe_set_certificates(w);
+    pipe_set_latency(w, 20);
+    acceptor = start("acceptor", NULL, NULL);
+    watch(acceptor, &on_acceptor);
+    for (unsigned i = 0; i < PEERS; i++) {
+        peers[i] = start((char[]){(char)('a' + i), '\0'}, NULL, NULL);
+        watch(peers[i], &on_peers[i]);
+        dial_with_certificates(peers[i], acceptor);
+    }
+}
+
+static void renew_hub(void)
+{
+    for (unsigned i = 0; i < PEERS; i++) {
+        CHECK(hti_link_conn_renew(link_of(acceptor, peers[i])->writer));
+    }
+}
+
+static unsigned outdated_links(void)
+{
+    return acceptor->cluster->index.counts[HTI_LINKS_OUTDATED];
+}
+
+TEST(test_links_move_a_few_at_a_time_and_lose_nothing)
+{
+    unsigned rounds = 0;
     size_t most = 0;
 
-    connect_pair(3);
-    for (unsigned i = 1; i < PEERS; i++) {
-        dial_with_certificates(
-            start((char[]){(char)('a' + i), '\0'}, NULL, NULL), acceptor);
-    }
-    TAILQ_FOREACH (link, &acceptor->cluster->links, entry) {
-        CHECK(hti_link_conn_renew(link->writer));
-    }
-    for (unsigned ms = 0; ms < 2000; ms++) {
-        pipe_run(w, 1);
+    connect_hub();
+    renew_hub();
+    for (; outdated_links() > 0; rounds++) {
+        CHECK(rounds < 400);
+        for (unsigned i = 0; i < PEERS; i++) {
+            CHECK_OK(ht_cast_name(acceptor->node, peers[i]->name, "probe",
+                                  "Note", NULL, 0));
+            CHECK_OK(ht_cast_name(peers[i]->node, acceptor->name, "probe",
+                                  "Note", NULL, 0));
+        }
+        pipe_run(w, 5);
         most = pipe_connections(w) > most ? pipe_connections(w) : most;
     }
+    pipe_run(w, SECOND);
     assert_int_equal(most, PEERS + 8);
-    CHECK(acceptor->cluster->index.counts[HTI_LINKS_OUTDATED] == 0);
     CHECK(pipe_connections(w) == PEERS && on_acceptor.broken == 0);
+    assert_int_equal(on_acceptor.casts, rounds * PEERS);
+    for (unsigned i = 0; i < PEERS; i++) {
+        assert_int_equal(on_peers[i].casts, rounds);
+    }
+}
+
+/* The silent links are first in line, and there are more of them than may move
+ * at a time.  They move once their peers are heard again. */
+TEST(test_silent_links_do_not_hold_up_the_move)
+{
+    enum { SILENT = 10 };
+
+    connect_hub();
+    pipe_set_listening(acceptor, false);
+    for (unsigned i = 0; i < SILENT; i++) {
+        pipe_stall(peers[i], acceptor, true);
+    }
+    pipe_run(w, 3100);
+    assert_int_equal(on_acceptor.broken, SILENT);
+    pipe_set_listening(acceptor, true);
+    renew_hub();
+    pipe_run(w, 900);
+    for (unsigned i = 0; i < PEERS; i++) {
+        assert_int_equal(link_of(acceptor, peers[i])->is_outdated, i < SILENT);
+    }
+    for (unsigned i = 0; i < SILENT; i++) {
+        pipe_stall(peers[i], acceptor, false);
+    }
+    pipe_run(w, 3 * SECOND);
+    assert_int_equal(outdated_links(), 0);
+    CHECK(on_acceptor.resumed == SILENT && on_acceptor.downs_of_nodes == 0);
 }
 
 CHECK_MAIN(NULL, teardown)
