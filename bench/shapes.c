@@ -15,9 +15,7 @@
  *   handled  the same, but with the jobs that were done too late
  *   refused  the jobs that were refused anywhere, over those that were offered
  *   wakeups  how often the node's threads slept, for each job that was offered
- *
- * It uses only the interface of release 0.4.0, so LD_LIBRARY_PATH can name the
- * libraries of that release or a later one. */
+ */
 #include <ftw.h>
 #include <hardtack/entity.h>
 #include <hardtack/kv.h>

@@ -5,10 +5,7 @@
  *   traffic bytes|typed SENDERS RECEIVERS SECONDS none|cookie
  *
  * A message has 64 bytes, or is an order with five items.  The receivers check
- * that none is missing.  The program prints the messages a second.
- *
- * It uses only the interface of release 0.5.0, so LD_LIBRARY_PATH can name the
- * library of that release or a later one. */
+ * that none is missing.  The program prints the messages a second. */
 #include <hardtack/service.h>
 #include <semaphore.h>
 
