@@ -21,13 +21,13 @@ def generate(tree: Tree, root: Path, proto: Path, out: Path) -> Path:
     return out / proto.with_suffix(".pb-c.c")
 
 
-def _plugin(trial: Trial, tree: Tree, source: Path, with_ledger: bool = False) -> Path:
+def _plugin(trial: Trial, tree: Tree, source: Path, proto: str = "") -> Path:
     out = trial.work / f"{source.stem}-{'old' if tree == trial.old else 'new'}"
     if not out.exists():
         out.mkdir()
         more: list[str | Path] = []
-        if with_ledger:
-            more = [generate(tree, HERE, Path("ledger.proto"), out), tree.build / "libhardtack-postgres.a",
+        if proto:
+            more = [generate(tree, HERE, Path(proto), out), tree.build / "libhardtack-postgres.a",
                     *packages("libpq")]
         must("gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", *tree.includes, f"-I{out}", "-o", out / "plugin.so", source, *more)
     return out / "plugin.so"
@@ -35,7 +35,12 @@ def _plugin(trial: Trial, tree: Tree, source: Path, with_ledger: bool = False) -
 
 def ledger(trial: Trial, tree: Tree, args: str) -> Plugin:
     """The entities of ledger_plugin.c, compiled for that tree."""
-    return Plugin(_plugin(trial, tree, HERE / "ledger_plugin.c", with_ledger=True), args)
+    return Plugin(_plugin(trial, tree, HERE / "ledger_plugin.c", "ledger.proto"), args)
+
+
+def gauge(trial: Trial, tree: Tree) -> Path:
+    """The entities of gauge_plugin.c, compiled for that tree."""
+    return _plugin(trial, tree, HERE / "gauge_plugin.c", "gauge.proto")
 
 
 def system_plugin(trial: Trial, tree: Tree, name: str, args: str = "") -> Plugin:
