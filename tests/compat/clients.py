@@ -46,5 +46,6 @@ def check_grpc(trial: Trial) -> None:
     if not (Path(python).exists() and run(python, "-c", "import grpc, hpack, google.protobuf").ok):
         raise Skipped("it needs python3-grpcio, python3-hpack and python3-protobuf")
     build = mixed_build(trial, "build", python=trial.new)
-    command = old_pytest(trial, build, *(f"tests/grpc/{file}::{name}" for file, names in GRPC_SCENARIOS.items() for name in names))
-    expect_success(trial, "the release's gRPC clients fail", command)
+    for file, names in GRPC_SCENARIOS.items():
+        for name in names:
+            expect_success(trial, f"the release's scenario {name} fails", old_pytest(trial, build, f"tests/grpc/{file}::{name}"))

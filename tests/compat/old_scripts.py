@@ -15,14 +15,13 @@ SKIPPED = 77
 def mixed_build(trial: Trial, name: str, python: Tree) -> Path:
     """Returns a build directory with the new program and plugins, and the Python package of that tree."""
     build = trial.folder(name)
-    for part, tree in ("bin", trial.new), ("examples", trial.new), ("tests", trial.new), ("python", python):
+    for part, tree in ("bin", trial.new), ("examples", trial.new), ("tests", trial.new), ("flags", trial.new), ("python", python):
         (build / part).symlink_to(tree.build / part)
     return build
 
 
 def old_pytest(trial: Trial, build: Path, *tests: str) -> Command:
     """Returns the command that runs tests of the release on a mixed build."""
-    (build / "flags").symlink_to(trial.new.build / "flags")
     return [ROOT / "scripts/pytest", "--no-build", f"--build={build}", *(trial.old.root / test for test in tests)]
 
 
