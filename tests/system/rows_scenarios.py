@@ -410,11 +410,3 @@ def a_subprocess_is_upgraded(scene, in_python):
         call(node, "a", "Name", title="later")
         imported(node, "diary", saved, "--replace")
         equal(summary(node, "a"), ("", count, count))
-
-
-# ---- release 0.10.0
-
-
-def run_old(program, node, *words, stdin=""):
-    return subprocess.run([program, "entities", *words, "--node", "unix:" + node.socket], input=stdin, env=node.scene.env,
-                          capture_output=True, text=True, timeout=LIMIT_S, check=False)
