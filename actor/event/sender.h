@@ -8,8 +8,7 @@
 
 #include "actor/state/thread.h"
 
-/* Returns the sender id of those records of a subprocess that name no sender.
- */
+/* Returns the sender id for a subprocess's records that name no sender. */
 uint32_t hti_sender_of_process(unsigned process);
 
 /* Returns the index of the scheduler that this thread is running for `node`, or

@@ -10,7 +10,7 @@
  *
  * Tables created by Hardtack 0.2.0 have no label.  Because the label is an
  * ordinary row, it can be added by a database role that may only read and write
- * rows, and nodes that still run 0.2.0 do not notice it.
+ * rows.
  *
  * Thread: any.  These functions block on each statement, like
  * htp_session_wait().  On failure, the error message is in the struct

@@ -57,8 +57,7 @@ static const struct {
 /* The view that is being printed. */
 struct view {
     const Description *types;
-    /* The schema that contains `types`, or NULL if the node is too old to send
-     * it. */
+    /* The schema that contains `types`, or NULL if the node has sent none. */
     const struct hte_schema *form;
     /* The number of columns so far, or COLUMNS_MAX + 1 if there are too many.
      */
@@ -453,9 +452,7 @@ static int say_views(const Description *types,
 }
 
 /* Prints the views for a serialized description of an entity type, using the
- * schema attached to it if there is one.  A node of release 0.11.0 attaches no
- * schema.  That release has only tables declared in Python, whose views do not
- * need one. */
+ * schema attached to it if there is one. */
 static int say_described(ht_bytes description, const char *type)
 {
     ht_bytes attached = hte_schema_detach(&description);

@@ -274,8 +274,7 @@ static void print(const struct actors *in, const json_t *rows)
 
 /* Runs `hardtack actors`.  A failure of the inspection service is an error only
  * with --tree, --match or --refused.  The plain command therefore also works
- * for a client that is only allowed to call the Actors
- * method. */
+ * for a client that is only allowed to call the Actors method. */
 static int run_actors(void *arg)
 {
     struct actors *in = arg;

@@ -5,8 +5,8 @@
  * connection.
  *
  * The two ends negotiate by passing file descriptors.  A program that does not
- * ask to receive descriptors never sees them, so older nodes simply keep using
- * the socket.
+ * ask to receive descriptors never sees them, and simply keeps using the
+ * socket.
  *
  * 1. One end *offers*: it attaches a sealed memfd containing both rings to a
  *    write.

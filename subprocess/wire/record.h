@@ -34,8 +34,8 @@
 enum hti_record_kind {
     /* The parent's first record.  `text` is the node's name, `name` the
      * subprocess's name, `data` its settings, and `metadata` a struct
-     * hti_greeting.  `code` is HTI_RECORDS_VERSION, and `number` is the level.
-     */
+     * hti_greeting.  `code` is HTI_RECORDS_VERSION, and `number` is the
+     * parent's level. */
     HTI_RECORD_HELLO = 1,
     /* From the parent: the initial copy of all names and groups is complete. */
     HTI_RECORD_SYNCED,
@@ -206,7 +206,7 @@ struct hti_greeting {
     uint64_t incarnation;
     uint32_t process, first_generation;
     /* The parent's mailbox limits.  Only subprocesses of release 0.11.0 or
-     * earlier read them. */
+     * earlier read them, but those have the same level as 0.12.0. */
     uint32_t mailbox_messages_max, mailbox_bytes_max;
     uint32_t trace_one_in, slow_call_ms;
     uint32_t has_erlang;

@@ -239,7 +239,6 @@ TEST(test_nodes_choose_it_by_themselves)
     link_two_nodes(HT_ENCRYPT_COOKIE, false, false);
 }
 
-/* Such a node reads as an older release does. */
 TEST(test_a_node_that_refuses_keeps_the_socket)
 {
     link_two_nodes(HT_ENCRYPT_NONE, true, false);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades of a type whose tables change, and rollbacks to release 0.11.0.  tests/entity/test_tables.c has the rules in detail."""
+"""Upgrades of a type whose tables change, and a room that release 0.11.0 has stored.  tests/entity/test_tables.c has the rules in detail."""
 import json
 from pathlib import Path
 

@@ -35,9 +35,7 @@
 #define RELEASE_MS 400u
 #define NAMES_MAX  65536u
 /* The maximum number of global names for which we create a process group,
- * through which peers find the holder without querying the store.  This is half
- * the number of groups that a peer running an older release can track, which
- * leaves the other half for the program. */
+ * through which peers find the holder without querying the store. */
 #define ANNOUNCED_MAX 32768u
 
 typedef Hardtack__Kv__Names_Service Names;

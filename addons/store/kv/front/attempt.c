@@ -255,9 +255,8 @@ static uint32_t attempt_ms(const struct hts_kv_pending_call *pending,
 {
     uint64_t left = pending->deadline_ms - now;
 
-    /* Time out at the caller's deadline if we are relaying for
-     * the front (store proxy) on another node.  That front gives up at this
-     * deadline. */
+    /* Time out at the caller's deadline if we are relaying for the front (store
+     * proxy) on another node.  That front gives up at this deadline. */
     if (pending->source == HTI_KV_FOR_FRONT) {
         return (uint32_t)(pending->wanted_ms < pending->deadline_ms
                               ? pending->wanted_ms - now + 1

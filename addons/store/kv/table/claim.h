@@ -16,9 +16,9 @@
  *    one started wins.
  * 6. The older store wins, or, between copies, the one with the longer log.
  *
- * If the other member uses Raft, only rules 1 and 6
- * apply, because it implements no others.  A store on Raft counts as the older
- * one.  Given the same two claims, both members reach the same result.
+ * If the other member uses Raft, only rules 1 and 6 apply, because it
+ * implements no others.  A store on Raft counts as the older one.  Given the
+ * same two claims, both members reach the same result.
  *
  * This module does no I/O and keeps no state.  Thread: any. */
 #ifndef HTI_KV_TABLE_CLAIM_H
