@@ -418,6 +418,9 @@ int data_import(void *given)
     FILE *file;
     int code;
 
+    if (in->literal && in->defaults) {
+        return cli_usage("--literal does not go with --defaults");
+    }
     if (path == NULL && isatty(STDIN_FILENO)) {
         return cli_usage("name a FILE, or redirect standard input");
     }

@@ -147,6 +147,7 @@ def bad_and_cut_files(scene):
                          *(([head, row | {"key": key}, end], "line 2: ") for key in ("", 7, "k" * 513, "a\0b")),
                          *(([head, row | {"value": value}, end], "line 2: ") for value in ("?", None, "A" * 1100000))):
         equal(imported(node, "diary", as_text(lines), "--replace", error=error), (0, 0, 0))
+    contains(node.run("entities", "import", "diary", "--literal", "--defaults", stdin=b"", code=2).err, "does not go with")
     equal(summary(node, "a"), ("", 2, 120))
 
     lines = lines_of("b", MANY, state={"title": "b"})
