@@ -196,6 +196,32 @@ def an_entity_changes_during_its_export(scene):
 
 
 @scenario
+def an_entity_changes_before_its_rows_are_read(scene):
+    """The export has listed all three entities when it stalls on its full pipe, in the rows of the first."""
+    node = host(scene, "", "--entities-alone")
+    first, long, short = lines_of("a", 900, size=400), lines_of("long", MANY), lines_of("short", 2)
+    imported(node, "diary", as_text(first + long + short))
+    command = spawn(node, "export", "diary", stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    head = command.stdout.readline()
+    for name, lines in ("long", long), ("short", short):
+        call(node, name, "Name", title="later")
+        lines[0]["state"] = {"title": "later"}
+    rest = command.stdout.read()
+    equal((command.communicate(timeout=LIMIT_S)[1], command.returncode), ("", 0))
+    same(parsed(head + rest), first + long + short)
+
+
+@named_scenario("an_export_waits_for_the_store", False)
+@named_scenario("an_export_waits_for_the_database", True)
+def an_export_follows_a_large_write(scene, in_postgres):
+    """The storage needs more than 20 writes for the rows of one call, and the call returns after the first."""
+    node = host(scene, store_section(scene) + (section(Postgres(scene).conninfo, "diary") if in_postgres else ""))
+    for name in "abcd":
+        fill(node, name, 2500)
+        same(parsed(export(node, "diary/" + name)), lines_of(name, 2500))
+
+
+@scenario
 def a_full_store_ends_an_import(scene):
     node = host(scene, store_section(scene) + "bytes = 1MiB\n")
     imported(node, "diary", as_text(lines_of("a", 200, size=10000)), error="diary/a is incomplete: the storage is full")

@@ -78,6 +78,7 @@ static void finish(struct row_scan *scan, ht_err err)
     } else if (err != HT_OK) {
         hte_data_refuse_read(type, scan->call, err);
     } else {
+        scan->reply.tag = scan->tag;
         hte_data_answer(type->manager, scan->call, &scan->reply.base);
     }
     scan_free(scan);
@@ -111,10 +112,7 @@ static void read_record(struct row_scan *scan,
 
 static void on_record_again(void *arg, const struct hte_scan_end *end)
 {
-    struct row_scan *scan = arg;
-
-    scan->reply.tag = scan->tag;
-    finish(scan, end->err);
+    finish(arg, end->err);
 }
 
 static void fill_reply(struct row_scan *scan)
