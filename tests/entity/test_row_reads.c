@@ -107,17 +107,6 @@ static void on_page(ht_actor *self, const ht_entity_page *page, void *call)
     (void)ht_reply_ok(self, ht_service_call(call), NULL, 0);
 }
 
-/* Starts another read after a failed one, three reads in all. */
-static void on_try(ht_actor *self, const ht_entity_page *page, void *call)
-{
-    if (page->err == HT_OK || pages.failed == 2) {
-        on_page(self, page, call);
-    } else {
-        pages.failed++;
-        CHECK_OK(ht_entity_get_row(self, "000", on_try, call));
-    }
-}
-
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     if (strcmp(ht_msg_variant(msg), "Fill") == 0) {
@@ -125,10 +114,6 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
             CHECK_OK(ht_entity_put_row(self, key_of(i), hti_bytes_of("v")));
         }
         return ht_reply_ok(self, call, NULL, 0);
-    }
-    if (strcmp(ht_msg_variant(msg), "Try") == 0) {
-        return ht_entity_get_row(self, "000", on_try,
-                                 (void *)(uintptr_t)call.id);
     }
     if (strcmp(ht_msg_variant(msg), "Plan") == 0) {
         CHECK_OK(ht_entity_post(self, &plan));
@@ -397,6 +382,21 @@ TEST(test_casts_that_read_outlast_a_long_outage)
     reads.error = HT_OK;
     world_run(3000);
     CHECK(pages.failed == 0 && pages.good == 3);
+}
+
+/* Every rerun wakes the entity, and init's change reaches the host while the
+ * cast is running. */
+TEST(test_a_cast_outlasts_a_long_outage_although_init_changes_the_state)
+{
+    start_filled();
+    world.in_init = DEED(.entry = 1);
+    reads.error = HT_EFAILED;
+    BEGIN_LIST(.cast = true);
+    world_run(3 * HTE_STORAGE_MS + 2000);
+    reads.error = HT_OK;
+    world_run(3000);
+    world.in_init = NULL;
+    CHECK(pages.failed == 0 && pages.good == 1);
 }
 
 TEST(test_a_refused_read_is_not_retried)
