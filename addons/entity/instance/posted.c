@@ -205,19 +205,29 @@ static void make_way(struct instance *instance, struct posted *old)
     }
 }
 
+static bool is_sent_copy(const struct instance *instance,
+                         const struct posted *p,
+                         uint64_t content)
+{
+    return p->content == content && p->id <= instance->last_sent_post;
+}
+
 /* Returns whether the manager already has a periodic post with the same name
- * and content as `post`.  A post that is due more than a period after `post`
- * does not count, because the wall clock must have been set back. */
+ * and content as `post`.  A named post that is due more than a period after
+ * `post` does not count, because the wall clock must have been set back. */
 static bool is_scheduled(struct instance *instance, const Post *post)
 {
     uint64_t content = content_hash(post);
     struct posted *p;
 
+    if (post->name[0] != '\0') {
+        p = posted_by_name(instance, post->name);
+        return p != NULL && is_sent_copy(instance, p, content) &&
+               p->due_ms <= post->due_ms + post->every_ms;
+    }
     RB_FOREACH(p, posted_ids, &instance->posts)
     {
-        if (p->content == content && p->id <= instance->last_sent_post &&
-            strcmp(p->name != NULL ? p->name : "", post->name) == 0 &&
-            (p->name == NULL || p->due_ms <= post->due_ms + post->every_ms)) {
+        if (p->name == NULL && is_sent_copy(instance, p, content)) {
             return true;
         }
     }
@@ -238,10 +248,10 @@ static bool is_own_unknown_method(const struct instance *instance,
                program->service->descriptor, m->method) == NULL;
 }
 
-static void add_post(ht_actor *self,
-                     const ht_entity_message *m,
-                     const ht_args *args,
-                     bool is_waking)
+static ht_err add_post(ht_actor *self,
+                       const ht_entity_message *m,
+                       const ht_args *args,
+                       bool is_waking)
 {
     struct instance *instance = (struct instance *)ht_layer_of(self);
     struct posted *old = posted_by_name(instance, m->name);
@@ -269,7 +279,11 @@ static void add_post(ht_actor *self,
     /* Every wake repeats the same periodic posts.  Adding them again would
      * duplicate an unnamed post, and restart the schedule of a named one. */
     if (is_waking && m->every_ms != 0 && is_scheduled(instance, &post)) {
-        return;
+        return HT_OK;
+    }
+    if (instance->posts_count >= HTE_POSTS_MAX &&
+        (old == NULL || !old->to_self)) {
+        return HT_EBUSY;
     }
     if (old != NULL) {
         make_way(instance, old);
@@ -282,6 +296,7 @@ static void add_post(ht_actor *self,
     }
     hte_instance_queue(instance, &instance->changes,
                        hte_letter_pack(HTE_POST, &post.base));
+    return HT_OK;
 }
 
 /* Returns why the message cannot be posted, or NULL if it is valid.  The
@@ -311,7 +326,6 @@ ht_err hte_posted_add(ht_actor *self,
                       bool is_waking)
 {
     const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
-    const struct posted *old;
     ht_args args = HT_ARGS_INIT;
     ht_err err;
 
@@ -319,15 +333,10 @@ ht_err hte_posted_add(ht_actor *self,
                     why_invalid(instance, message)) != HT_OK) {
         return HT_EINVAL;
     }
-    old = posted_by_name(instance, message->name);
-    if (instance->posts_count >= HTE_POSTS_MAX &&
-        (old == NULL || !old->to_self)) {
-        return HT_EBUSY;
-    }
     ht_args_message(&args, message->args != NULL ? message->args : &empty.base);
     err = args.len > HTE_POST_ARGS_MAX ? HT_ETOOBIG : args.err;
     if (err == HT_OK) {
-        add_post(self, message, &args, is_waking);
+        err = add_post(self, message, &args, is_waking);
     }
     ht_args_fini(&args);
     return err;
