@@ -498,6 +498,30 @@ TEST(test_a_confirmation_that_has_failed_is_repeated)
     CHECK(count_of(0, A) == 0);
 }
 
+TEST(test_a_join_waits_for_a_running_handler)
+{
+    const struct world_call *slow;
+    unsigned joiner, stayer;
+
+    start(2);
+    world_run(5000);
+    joiner = world_owner(A);
+    stayer = !joiner;
+    sim_crash(world.sim, joiner);
+    CHECK_OK(CALL(stayer, READ, A, .timeout_ms = 30000));
+    slow = BEGIN(stayer, DEED(.entry = 1, .wait_ms = 15000), A,
+                 .timeout_ms = 60000);
+    world_restart(joiner);
+    world_run(14000);
+    assert_int_equal(world_owner(A), stayer);
+    CHECK_OK(end_of(slow));
+    assert_int_equal(world.entries[1].begun, 1);
+    /* The shard moves as soon as it is idle. */
+    world_run(2000);
+    assert_int_equal(world_owner(A), joiner);
+    assert_int_equal(count_of(stayer, A), 1);
+}
+
 TEST(test_a_move_by_hand_ends_a_call_that_hangs)
 {
     const struct world_call *slow;
