@@ -155,6 +155,64 @@ TEST(test_a_change_is_refused_exactly_if_decoding_loses_the_value)
     }
 }
 
+#define STORED(bytes)                                                          \
+    {                                                                          \
+        (bytes), sizeof(bytes) - 1                                             \
+    }
+#define MINUS_ONE "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"
+#define TWO_TO_31 "\x80\x80\x80\x80\x08"
+
+TEST(test_a_narrower_type_is_refused_only_for_a_value_that_does_not_fit)
+{
+    static const struct {
+        ProtobufCType was, next;
+        ht_bytes state;
+        bool is_list, is_refused;
+    } rows[] = {
+        {TYPE(INT64), TYPE(INT32), STORED("\x08\xff\xff\xff\xff\x07"), 0, 0},
+        {TYPE(INT64), TYPE(INT32), STORED("\x08" TWO_TO_31), 0, 1},
+        {TYPE(INT64), TYPE(INT32), STORED("\x08" MINUS_ONE), 0, 0},
+        {TYPE(INT32), TYPE(UINT32), STORED("\x08" MINUS_ONE), 0, 1},
+        {TYPE(UINT64), TYPE(INT64), STORED("\x08" MINUS_ONE), 0, 1},
+        {TYPE(UINT32), TYPE(INT32), STORED("\x08" TWO_TO_31), 0, 1},
+        {TYPE(SINT64), TYPE(SINT32), STORED("\x08" TWO_TO_31), 0, 0},
+        {TYPE(SINT64), TYPE(SINT32), STORED("\x08\x80\x80\x80\x80\x10"), 0, 1},
+        {TYPE(INT32), TYPE(BOOL), STORED("\x08\x02"), 0, 1},
+        {TYPE(SFIXED32), TYPE(FIXED32), STORED("\x0d\xff\xff\xff\x7f"), 0, 0},
+        {TYPE(SFIXED32), TYPE(FIXED32), STORED("\x0d\xff\xff\xff\xff"), 0, 1},
+        {TYPE(BYTES), TYPE(STRING), STORED("\x0a\x02\xc3\xa9"), 0, 0},
+        {TYPE(BYTES), TYPE(STRING), STORED("\x0a\x01\xc3"), 0, 1},
+        {TYPE(BYTES), TYPE(STRING), STORED("\x0a\x03x\0y"), 0, 1},
+        /* A list of numbers may or may not be packed. */
+        {TYPE(INT64), TYPE(INT32), STORED("\x0a\x02\x01\x02"), 1, 0},
+        {TYPE(INT64), TYPE(INT32), STORED("\x0a\x06\x01" TWO_TO_31), 1, 1},
+        {TYPE(INT64), TYPE(INT32), STORED("\x08\x01\x08\x02"), 1, 0},
+        {TYPE(INT64), TYPE(INT32), STORED("\x08\x01\x08" TWO_TO_31), 1, 1},
+        {TYPE(FIXED32), TYPE(SFIXED32), STORED("\x0a\x08xxxxyyyy"), 1, 0},
+        {TYPE(FIXED32), TYPE(SFIXED32), STORED("\x0a\x08xxxxyyy\x80"), 1, 1},
+    };
+
+    start(1);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        ProtobufCLabel label =
+            rows[i].is_list ? PROTOBUF_C_LABEL_REPEATED : PROTOBUF_C_LABEL_NONE;
+        struct type was, next;
+        char why[HTE_FINDING_MAX];
+
+        define(&was, rows[i].was, label);
+        define(&next, rows[i].next, label);
+        if (misreads(&(struct hte_change){was.form, was.form, next.form},
+                     rows[i].state, why) != rows[i].is_refused) {
+            fail_msg("row %zu has the wrong verdict: \"%s\"", i, why);
+        }
+        /* A change that has been accepted is not judged again. */
+        CHECK(!misreads(&(struct hte_change){was.form, next.form, next.form},
+                        rows[i].state, why));
+        hte_schema_free(was.form);
+        hte_schema_free(next.form);
+    }
+}
+
 TEST(test_a_new_required_field_is_refused_if_a_state_lacks_it)
 {
     struct type was, next;
@@ -178,7 +236,7 @@ TEST(test_a_new_required_field_is_refused_if_a_state_lacks_it)
 #define FIELD(number, field_name, ...)                                         \
     {                                                                          \
         .name = (field_name), .id = (number),                                  \
-        .offset = sizeof(ProtobufCMessage) + ((number)-1) * sizeof(uint64_t),  \
+        .offset = (unsigned)sizeof(ProtobufCMessage) + ((number)-1) * 8,       \
         __VA_ARGS__                                                            \
     }
 #define PLAIN .label = PROTOBUF_C_LABEL_NONE, .type = TYPE(INT32)
@@ -278,6 +336,7 @@ TEST(test_the_values_of_an_enum_are_compared_by_their_names)
         {"abc", "ab", "abc", NULL, two, NULL},
         /* A change that was accepted is not judged again. */
         {"abc", "abxc", "abycd", NULL, two, NULL},
+        {"abc", "ab", "ab-d", NULL, two, NULL},
     };
     const ProtobufCLabel plain = PROTOBUF_C_LABEL_NONE,
                          list = PROTOBUF_C_LABEL_REPEATED;
@@ -316,6 +375,80 @@ TEST(test_a_oneof_is_refused_if_a_state_has_two_of_its_fields)
     /* A removed field stays in the states, beside one that is added later. */
     check_change(form_of(apart, 1), form_of(apart + 1, 1), form_of(joined, 2),
                  "oneof", both, "stores both");
+}
+
+/* Each letter of `names` is a field, whose number is its place, counted from 1.
+ * A dash leaves that number out. */
+static struct hte_schema *fields_form(const char *names)
+{
+    ProtobufCFieldDescriptor fields[4];
+    char texts[4][2] = {{0}};
+    unsigned count = 0;
+
+    for (unsigned i = 0; names[i] != '\0'; i++) {
+        texts[i][0] = names[i];
+        if (names[i] != '-') {
+            fields[count++] =
+                (ProtobufCFieldDescriptor)FIELD(i + 1, texts[i], PLAIN);
+        }
+    }
+    return form_of(fields, count);
+}
+
+TEST(test_a_field_may_change_its_name_but_not_its_number)
+{
+    static const char first[] = "\x08\x01", second[] = "\x10\x01";
+    static const struct {
+        const char *was, *now, *next, *listed, *state, *found;
+    } rows[] = {
+        {"ab", "ab", "ba", "b has moved from number 2 to 1", first,
+         "stores a as field 1"},
+        {"ab", "ab", "a-b", "b was removed", second, "stores b as field 2"},
+        {"ab", "ab", "a-b", "b was removed", first, NULL},
+        {"abc", "abc", "acb", "c has moved", first, NULL},
+        {"ab", "ab", "ax", "b was renamed to x", second, NULL},
+        {"ab", "ab", "a-x", "b was removed", second, NULL},
+        /* A renamed field may leave its name to a new one. */
+        {"ab", "ab", "axb", "b was renamed to x", second, NULL},
+        /* A change that was accepted is not judged again. */
+        {"ab", "ba", "bax", "b was renamed to a", first, NULL},
+        {"ab", "a-b", "a-bx", "b was removed", second, NULL},
+    };
+
+    start(1);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        check_change(fields_form(rows[i].was), fields_form(rows[i].now),
+                     fields_form(rows[i].next), rows[i].listed, rows[i].state,
+                     rows[i].found);
+    }
+}
+
+/* Returns a schema with one field, numbered as Python numbers attributes. */
+static struct hte_schema *
+attribute_form(const char *name, uint32_t number, ProtobufCType type)
+{
+    ProtobufCFieldDescriptor field =
+        FIELD(1, name, .label = PROTOBUF_C_LABEL_NONE, .type = type);
+
+    field.id = number;
+    return form_of(&field, 1);
+}
+
+TEST(test_a_new_attribute_of_the_same_type_counts_as_a_rename)
+{
+    static const char stored[] = "\x88\xe2\x09\x05"; /* field 20001 is 5 */
+
+    start(1);
+    check_change(attribute_form("balance", 20001, TYPE(INT64)), NULL,
+                 attribute_form("funds", 20002, TYPE(INT64)), "was removed",
+                 stored, "does not read into its new field funds");
+    check_change(attribute_form("balance", 20001, TYPE(INT64)), NULL,
+                 attribute_form("rate", 20002, TYPE(DOUBLE)), "was removed",
+                 stored, NULL);
+    check_change(attribute_form("balance", 20001, TYPE(INT64)),
+                 attribute_form("funds", 20002, TYPE(INT64)),
+                 attribute_form("funds", 20002, TYPE(INT64)), "was removed",
+                 stored, NULL);
 }
 
 TEST(test_a_changed_default_is_named_unless_the_old_one_is_not_recorded)

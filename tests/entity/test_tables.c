@@ -307,6 +307,38 @@ TEST(test_a_table_that_returns_is_compared_with_its_last_type)
     assert_int_equal(watched.lines, 1);
 }
 
+TEST(test_a_table_that_has_rows_cannot_be_renamed)
+{
+    start_with_row(table("r", ROWS(reading)), "r/1", NULL);
+    CHECK(!upgrade(table("s", ROWS(reading))));
+    CHECK(strstr(world.failure, A " has rows in the table \"r\"") != NULL);
+    /* A table of another shape is unrelated, and an empty one loses nothing. */
+    CHECK(upgrade(table("s", ROWS(labelled))));
+    CHECK(upgrade(table("t", ROWS(labelled))));
+}
+
+#define PAIR(key, value) "\x0a\x05\x0a\x01" key "\x10" value
+
+TEST(test_a_list_becomes_a_map_only_if_its_keys_are_unique)
+{
+    start_with(table("r", ROWS(pairs)), NULL, true);
+    put("r/1", PAIR("x", "\x01") PAIR("y", "\x02") PAIR("x", "\x03"));
+    CHECK(!upgrade(table("r", ROWS(map))));
+    CHECK(strstr(world.failure, "duplicate keys") != NULL);
+    put("r/1", PAIR("x", "\x01") PAIR("y", "\x01"));
+    CHECK(upgrade(table("r", ROWS(map))));
+}
+
+TEST(test_bytes_become_a_message_only_if_they_hold_one)
+{
+    start_with(table("r", ROWS(opaque)), NULL, true);
+    put("r/1", "\x0a\x02\xff\xff");
+    CHECK(!upgrade(table("r", ROWS(nested))));
+    CHECK(strstr(world.failure, "r.reading as bytes") != NULL);
+    put("r/1", "\x0a\x03" PACKED);
+    CHECK(upgrade(table("r", ROWS(nested))));
+}
+
 /* ---- the note about views ----------------------------------------------- */
 
 static bool alters(row_type was, row_type next)

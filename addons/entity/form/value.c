@@ -124,24 +124,23 @@ static uint64_t max_of(const Field *field)
     return UINT64_MAX >> (64 - kind->bits + kind->is_signed);
 }
 
-bool hte_reads_alike(const Field *was,
-                     const Field *next,
-                     const struct hte_field *stored)
+/* Consumes one number of type `was` from `in`, and returns whether type `next`
+ * has the same value for it. */
+static bool
+number_fits(const Field *was, const Field *next, struct hti_pb_in *in)
 {
     const struct kind *a = kind_of(was), *b = kind_of(next);
-    uint64_t value = stored->integer;
+    const uint8_t *at = in->p;
+    uint64_t value = 0;
 
-    if (was->repeated && (!next->repeated || a->family != SIZED)) {
+    if (wire_of(was) == HTI_PB_VARINT) {
+        if (!hti_pb_varint(in, &value)) {
+            return false;
+        }
+    } else if (hti_pb_skip(in, HTI_PB_KEY(was->number, wire_of(was)), 0)) {
+        value = hti_get_le(at, (size_t)(in->p - at));
+    } else {
         return false;
-    }
-    if (a->family == SIZED || a->family == DOUBLE) {
-        return next->type != TYPE(STRING) ||
-               hti_utf8_valid(stored->value.data, stored->value.len);
-    }
-    if (a->family == FIXED32 || a->family == FIXED64) {
-        value = hti_get_le((const uint8_t *)stored->whole.data +
-                               stored->whole.len - a->bits / 8,
-                           (size_t)a->bits / 8);
     }
     /* If both types are signed, map a negative value to the positive one that
      * needs as many bits. */
@@ -149,10 +148,55 @@ bool hte_reads_alike(const Field *was,
         value >>= 1;
     } else if ((a->is_signed || was->type == TYPE(ENUM)) &&
                (b->is_signed || next->type == TYPE(ENUM)) &&
-               value > INT64_MAX) {
+               a->family == VARINT && value > INT64_MAX) {
         value = ~value;
     }
     return value <= max_of(was) && value <= max_of(next);
+}
+
+/* Returns whether these bytes can be read whole as type `next`.  C would cut a
+ * string at a NUL.  Of a message, we check only the top-level framing. */
+static bool bytes_fit(const Field *next, ht_bytes value)
+{
+    struct hte_field field;
+
+    if (next->type == TYPE(STRING)) {
+        return value.len == 0 || (hti_utf8_valid(value.data, value.len) &&
+                                  memchr(value.data, 0, value.len) == NULL);
+    }
+    while (next->type == TYPE(MESSAGE) && value.len > 0) {
+        if (!hte_field_next(&value, &field)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool hte_reads_alike(const Field *was,
+                     const Field *next,
+                     const struct hte_field *stored)
+{
+    const enum family family = kind_of(was)->family;
+    const bool is_packed = stored->wire == HTI_PB_LEN;
+    struct hti_pb_in in =
+        hti_pb_open(is_packed ? stored->value : stored->whole);
+    uint64_t key;
+    bool fits;
+
+    if (was->repeated && !next->repeated) {
+        return false;
+    }
+    if (family == SIZED) {
+        return bytes_fit(next, stored->value);
+    }
+    if (family == FLOAT || family == DOUBLE) {
+        return true;
+    }
+    fits = is_packed || hti_pb_varint(&in, &key);
+    while (fits && in.p != in.end) {
+        fits = number_fits(was, next, &in);
+    }
+    return fits;
 }
 
 /* ---- lists --------------------------------------------------------------- */

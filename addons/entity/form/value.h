@@ -19,8 +19,8 @@ typedef Hardtack__Admin__EnumType Enum;
  * not look inside message or enum types. */
 enum hte_verdict hte_judge_types(const Field *was, const Field *next);
 /* Returns whether a stored value reads the same after a change of type whose
- * verdict is HTE_WARNED.  Lists of numbers, and lists that become single
- * values, are not examined, and count as different. */
+ * verdict is HTE_WARNED.  A list that becomes a single value is not examined,
+ * and counts as different. */
 bool hte_reads_alike(const Field *was,
                      const Field *next,
                      const struct hte_field *stored);

@@ -74,8 +74,8 @@ bool hte_newly_requires(const struct hte_views *v, const Field *next);
  * name or, since Python derives numbers from names, any new attribute of a
  * compatible type in a release that removes `was`. */
 const Field *hte_newly_replaced_by(const struct hte_views *v, const Field *was);
-/* Returns whether the new code removes this table and adds another, which is
- * what renaming a table looks like. */
+/* Returns whether the new code removes this table and adds another of the same
+ * shape, which is what renaming a table looks like. */
 bool hte_newly_replaces_table(const struct hte_change *c, ht_bytes name);
 /* Returns whether the old field `was` has changed from a list to a map. */
 bool hte_newly_is_map(const struct hte_views *v, const Field *was);
