@@ -273,6 +273,35 @@ def views_show_the_rows_of_any_code(scene):
 
 
 @scenario
+def code_that_a_view_would_misread_is_refused(scene):
+    """The table is empty, so only its view stands in the way."""
+    node, server = meters(scene, "reading")
+    make_views(node, server)
+    for options in ["--check"], []:
+        contains(upgrade(node, "zigzag", *options, code=1).err, 'the SQL view "meter/r" would misread')
+    upgrade(node, "reading")
+    upgrade(node, "longer")
+    upgrade(node, "zigzag", code=1)
+
+    # A view of the same name that reads another table does not count.
+    server.sql('DROP VIEW "meter/r"; CREATE TABLE other (centi int); CREATE VIEW "meter/r" AS SELECT * FROM other')
+    upgrade(node, "zigzag")
+
+
+@scenario
+def a_large_row_is_fetched_once(scene):
+    """PostgreSQL stores a large row out of line, and could fetch it for each byte.  This row has only numbers."""
+    server = Postgres(scene)
+    equal(psql(server, (ROOT / "config/row_functions.sql").read_text()).ok, True)
+    row = b"\x10\x01" * 5000 + b"\x08\x07"
+    server.sql(f"CREATE TABLE large (m bytea); ALTER TABLE large ALTER m SET STORAGE EXTERNAL; INSERT INTO large VALUES ('\\x{row.hex()}')")
+    query = "SELECT encode(hardtack_field(m, 1, 0, true), 'hex') FROM large"
+    equal(server.rows(query), [["07"]])
+    plan = json.loads(psql(server, "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) " + query).out)[0]["Plan"]
+    equal(plan["Shared Hit Blocks"] < 1000, True, plan)
+
+
+@scenario
 def hostile_names_stay_text(scene):
     """If a name got out of its quotes or its comment, the script would fail, or psql would print a line."""
     name = "\\\"'$$;\n\\echo out\n:USER :'USER' */ -- \r\x1b\\"

@@ -135,25 +135,6 @@ static void note_changed_tables(struct hte_compat_check *review)
     }
 }
 
-/* Lists the tables whose type changes in a way that makes an existing SQL view
- * show wrong values.  That can happen even if no stored row is affected. */
-static void list_endangered_views(struct hte_compat_check *review)
-{
-    const Hardtack__Admin__MessageType *tables =
-        hte_schema_message(review->form, HTE_TABLES);
-
-    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
-        const char *name = tables->fields[i]->name;
-        const struct hte_schema *was = last_with_table(review, name);
-
-        if (was != NULL &&
-            hte_change_misreads_table(
-                &(struct hte_change){was, was, review->form}, name)) {
-            hti_bytes_put(&review->search.views, name, strlen(name) + 1);
-        }
-    }
-}
-
 /* Ends the check, and reports its remaining warnings and its verdict. */
 static void conclude(struct hte_compat_check *review)
 {
@@ -282,7 +263,6 @@ static void compare_with_history(struct hte_compat_check *review)
     }
     find_suspects(review, since);
     hte_row_search_begin(review);
-    list_endangered_views(review);
 }
 
 /* ---- steps --------------------------------------------------------------- */

@@ -162,9 +162,9 @@ void hte_history_fini(struct hte_changes *changes);
 
 /* ---- search_rows.c ------------------------------------------------------- */
 
-/* Determines which tables must be read.  Call this after review->suspects has
- * been filled with the earlier schemas whose data the new code could
- * misread. */
+/* Determines which tables must be read, and which SQL views must not exist.
+ * Call this after review->suspects has been filled with the earlier schemas
+ * whose data the new code could misread. */
 void hte_row_search_begin(struct hte_compat_check *review);
 /* Checks an entity's backlog, the row changes that its storage has yet to
  * apply, and queues the entity so that its stored rows are read too.  Calls fn

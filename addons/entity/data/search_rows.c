@@ -35,32 +35,37 @@ static bool is_suspect(const struct hte_compat_check *review, const char *table)
     return false;
 }
 
-/* Adds the prefixes of the suspect tables of `form`, except for the tables that
- * `skipped` also has.  `skipped` may be NULL. */
-static void add_tables(struct hte_compat_check *review,
-                       const struct hte_schema *form,
-                       const struct hte_schema *skipped)
+static void add_prefix(struct hte_compat_check *review, const char *table)
 {
-    const Hardtack__Admin__MessageType *tables =
-        hte_schema_message(form, HTE_TABLES);
     char prefix[HT_ENTITY_KEY_MAX + 1];
 
-    for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
-        const char *name = tables->fields[i]->name;
-
-        if ((skipped == NULL || !hte_schema_has_table(skipped, name)) &&
-            is_suspect(review, name)) {
-            (void)hti_utf8_format(prefix, sizeof(prefix), "%s%s", name,
-                                  name[0] != '\0' ? "/" : "");
-            add_text(&review->search.rows.prefixes, prefix);
-        }
-    }
+    (void)hti_utf8_format(prefix, sizeof(prefix), "%s%s", table,
+                          table[0] != '\0' ? "/" : "");
+    add_text(&review->search.rows.prefixes, prefix);
 }
 
 void hte_row_search_begin(struct hte_compat_check *review)
 {
-    add_tables(review, review->form, NULL);
-    add_tables(review, review->now, review->form);
+    const Hardtack__Admin__MessageType *next =
+        hte_schema_message(review->form, HTE_TABLES);
+    const Hardtack__Admin__MessageType *now =
+        hte_schema_message(review->now, HTE_TABLES);
+
+    /* A view of a suspect table would misread the new code's rows, even if no
+     * stored row is affected.  It may date from any of the earlier schemas. */
+    for (size_t i = 0; next != NULL && i < next->n_fields; i++) {
+        if (is_suspect(review, next->fields[i]->name)) {
+            add_prefix(review, next->fields[i]->name);
+            add_text(&review->search.views, next->fields[i]->name);
+        }
+    }
+    /* A removed table is suspect if it seems to have been renamed. */
+    for (size_t i = 0; now != NULL && i < now->n_fields; i++) {
+        if (!hte_schema_has_table(review->form, now->fields[i]->name) &&
+            is_suspect(review, now->fields[i]->name)) {
+            add_prefix(review, now->fields[i]->name);
+        }
+    }
 }
 
 static void check_row(const struct hte_compat_check *review,
