@@ -2,6 +2,8 @@
 /* test_tables.c - tests the declaration of tables, and the compatibility check
  * of their rows.  tests/system/sql_scenarios.py tests their views in SQL. */
 #include "addons/entity/form/compare.h"
+#include "addons/entity/storage/removal.h"
+#include "addons/entity/storage/rows.h"
 #include "tests/entity/fixture.h"
 #include "tests/entity/gauge.pb-c.h"
 #include "tests/entity/gauge2.pb-c.h"
@@ -337,6 +339,90 @@ TEST(test_bytes_become_a_message_only_if_they_hold_one)
     CHECK(strstr(world.failure, "r.reading as bytes") != NULL);
     put("r/1", "\x0a\x03" PACKED);
     CHECK(upgrade(table("r", ROWS(nested))));
+}
+
+/* ---- views that would misread ------------------------------------------- */
+
+static bool has_view;
+
+static void list_nothing(void *storage,
+                         ht_actor *self,
+                         const char *type,
+                         const char *after,
+                         uint32_t limit,
+                         ht_entity_done_fn done,
+                         void *arg)
+{
+    (void)storage, (void)self, (void)type, (void)after, (void)limit;
+    done(arg, HT_OK, NULL, 0);
+}
+
+static void find_view(void *storage,
+                      ht_actor *self,
+                      const char *type,
+                      const char *name,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    (void)storage, (void)self, (void)type;
+    done(arg, HT_OK, &(ht_entity_record){.id = name}, has_view);
+}
+
+/* Starts a host whose storage is empty, but has a view of every table. */
+static void start_with_views(const ht_entity_table *tables)
+{
+    static struct ht_entity_storage_more more;
+    static struct hte_rows_storage rows;
+    static ht_entity_storage storage;
+
+    more = *way_rows_storage.more;
+    rows = *more.rows;
+    rows.find_view = find_view;
+    more.of = &storage;
+    more.rows = &rows;
+    storage = way_rows_storage;
+    storage.list = list_nothing;
+    storage.more = &more;
+    has_view = true;
+    prepare(1);
+    world.type.tables = tables;
+    world.type.storage = &storage;
+    world_start();
+    CHECK_OK(CALL(0, READ, A));
+}
+
+/* Restarts the host with these tables, and returns why they are refused, or
+ * NULL. */
+static const char *refusal_of(const ht_entity_table *tables)
+{
+    world.type.tables = tables;
+    outage(100);
+    world_run(10000);
+    return hte_type_find(world.nodes[0].manager, "diary")->refusal;
+}
+
+TEST(test_a_view_may_date_from_before_a_field_was_removed)
+{
+    const char *refusal;
+
+    start_with_views(table("r", ROWS(text_unit)));
+    assert_null(refusal_of(table("r", ROWS(reading))));
+    refusal = refusal_of(table("r", ROWS(float_unit)));
+    CHECK(refusal != NULL && strstr(refusal, "the SQL view") != NULL);
+    has_view = false;
+    assert_null(refusal_of(table("r", ROWS(float_unit))));
+}
+
+TEST(test_a_view_stops_neither_a_rollback_nor_an_accepted_change)
+{
+    start_with_views(table("r", ROWS(zigzag)));
+    assert_non_null(refusal_of(table("r", ROWS(reading))));
+    has_view = false;
+    assert_null(refusal_of(table("r", ROWS(reading))));
+    has_view = true;
+    assert_null(refusal_of(table("r", ROWS(reading))));
+    assert_null(refusal_of(table("r", ROWS(text_unit))));
+    assert_null(refusal_of(table("r", ROWS(zigzag))));
 }
 
 /* ---- the note about views ----------------------------------------------- */
