@@ -262,6 +262,42 @@ TEST(test_all_members_get_it_and_none_waits_for_another)
     CHECK_ERR(ht_cast_to(node, &to, "x", NULL, 0), HT_ENOPROC);
 }
 
+TEST(test_a_broadcast_is_partial_only_if_a_member_has_it)
+{
+    const ht_ref refs[] = {full.ref, roomy.ref};
+
+    to =
+        (ht_dest){.refs = refs, .refs_count = 1, .all = true, .timeout_ms = 10};
+    CHECK_ERR(ht_cast_to(node, &to, "x", NULL, 0), HT_EBUSY);
+    send_from(&sender, "c");
+    host_advance(&host, 10);
+    TRACER_CHECK(&sender, "HT_ETIMEDOUT ");
+
+    to.refs_count = 2;
+    to.tries = 3;
+    send_from(&sender, "d");
+    host_advance(&host, 200);
+    TRACER_CHECK(&sender, "HT_EPARTIAL ");
+    TRACER_CHECK(&roomy, "d() ");
+}
+
+static void casts_later(ht_actor *self, void *arg)
+{
+    ht_msg *msg;
+
+    (void)arg;
+    CHECK_OK(ht_msg_new("later", "x", 1, &msg));
+    CHECK_OK(ht_send_after(self, 10, full.ref, &msg, NULL));
+}
+
+TEST(test_a_delayed_cast_waits_in_a_full_mailbox)
+{
+    tracer_do(node, &roomy, casts_later, NULL);
+    host_advance(&host, 100);
+    TRACER_CHECK(&full, "a() b() later(x) ");
+    CHECK(ht_ref_equal(full.from, roomy.ref));
+}
+
 TEST(test_all_refs_without_those_that_have_ended)
 {
     const ht_ref refs[] = {rival.ref, {0, 0}, roomy.ref};

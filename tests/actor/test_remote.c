@@ -426,4 +426,20 @@ TEST(test_refs_of_peers_travel)
     CHECK_ERR(hti_rt_ref_in(node, instance, 7, &ref), HT_ENOMEM);
 }
 
+/* ---- casts that a link refuses ------------------------------------------- */
+
+TEST(test_a_broadcast_is_partial_whatever_the_link_has_against_it)
+{
+    const ht_ref refs[] = {{PEER, 7}, a.ref};
+    ht_dest to = {.refs = refs, .refs_count = 1, .all = true};
+
+    cast_err = HT_ETOOBIG;
+    CHECK_ERR(ht_cast_to(node, &to, "x", NULL, 0), HT_ETOOBIG);
+    to.refs_count = 2;
+    CHECK_ERR(ht_cast_to(node, &to, "x", NULL, 0), HT_EPARTIAL);
+    CHECK(strstr(ht_explain(node, HT_EPARTIAL), ht_strerror(HT_ETOOBIG)));
+    host_run(&host);
+    TRACER_CHECK(&a, "x() ");
+}
+
 CHECK_MAIN(setup, teardown)
