@@ -61,26 +61,23 @@ HTI_RARE void hti_item_bounce(ht_node *node, struct hti_item *item)
 static void send_delayed(ht_node *node, struct hti_timer *t)
 {
     const bool waits = hti_sender_waits;
-    struct hti_view view = {.variant = hti_bytes_of(t->msg->variant),
-                            .args = t->msg->args,
-                            .metadata = t->msg->metadata,
-                            .restriction = t->msg->item.restriction,
-                            .trace = hti_msg_trace(t->msg),
-                            .node = t->to.node,
-                            .to = t->to.pid};
-    ht_ref full;
     ht_err err;
 
     hti_sender_waits = true; /* Do not count this attempt as a drop. */
     err = ht_send(node, t->to, &t->msg);
     hti_sender_waits = waits;
     if (err == HT_EBUSY) {
-        err = hti_cast_above(node, &view, &full);
+        err = hti_send_above(node, t->to, &t->msg);
     }
-    if (err != HT_OK) {
-        node->dropped += err == HT_EBUSY || !hti_is_local(node, t->to);
-        hti_casts_lost(node, &view, 1, err);
+    if (err == HT_OK) {
+        return;
     }
+    node->dropped += err == HT_EBUSY || !hti_is_local(node, t->to);
+    hti_casts_lost(node,
+                   &(struct hti_view){.node = t->to.node,
+                                      .to = t->to.pid,
+                                      .variant = hti_bytes_of(t->msg->variant)},
+                   1, err);
 }
 
 static ht_err timer_deliver(ht_actor *self, struct hti_timer *t)

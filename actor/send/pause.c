@@ -11,6 +11,8 @@
 #include "actor/send/message.h"
 #include "actor/send/put.h"
 #include "actor/send/send.h"
+#include "actor/trace/trace.h"
+#include "base/data/bytes.h"
 
 /* ---- breaking forwarding deadlocks --------------------------------------- */
 
@@ -184,25 +186,37 @@ static ht_err put(ht_node *node, uint64_t pid, ht_msg *msg, bool *ret_full)
                : hti_mailbox_take(a, pid, msg, ret_full);
 }
 
+/* Queues `msg` for the local target of `view`, or for its successor.  Takes
+ * ownership of the message on success. */
+static ht_err put_local(ht_node *node,
+                        const struct hti_view *view,
+                        ht_msg *msg,
+                        ht_ref *ret_full)
+{
+    uint64_t pid = view->to;
+    bool full = false;
+    ht_err err = put(node, pid, msg, &full);
+
+    if (err == HT_ENOPROC) {
+        pid = hti_successor_of(node, pid, view->to_name);
+        err = put(node, pid, msg, &full);
+    }
+    if (full || err == HT_EBUSY) {
+        *ret_full = (ht_ref){node->local_handle, pid};
+    }
+    return err;
+}
+
 /* cast_local() and cast_remote() implement hti_cast_above().  Both set
  * *ret_full to the target if it is full. */
 static ht_err
 cast_local(ht_node *node, const struct hti_view *view, ht_ref *ret_full)
 {
     ht_msg *msg = hti_msg_build(view, hti_sender(node), NULL);
-    uint64_t pid = view->to;
-    bool full = false;
-    ht_err err = msg != NULL ? put(node, pid, msg, &full) : HT_ENOMEM;
+    ht_err err = msg != NULL ? put_local(node, view, msg, ret_full) : HT_ENOMEM;
 
-    if (err == HT_ENOPROC) {
-        pid = hti_successor_of(node, pid, view->to_name);
-        err = put(node, pid, msg, &full);
-    }
     if (err != HT_OK) {
         ht_msg_free(msg);
-    }
-    if (full || err == HT_EBUSY) {
-        *ret_full = (ht_ref){node->local_handle, pid};
     }
     return err;
 }
@@ -232,6 +246,31 @@ ht_err hti_cast_above(ht_node *node, struct hti_view *view, ht_ref *ret_full)
 {
     return view->node == node->local_handle ? cast_local(node, view, ret_full)
                                             : cast_remote(node, view, ret_full);
+}
+
+ht_err hti_send_above(ht_node *node, ht_ref to, ht_msg **msg)
+{
+    ht_msg *m = *msg;
+    struct hti_view view = {.variant = hti_bytes_of(m->variant),
+                            .args = m->args,
+                            .metadata = m->metadata,
+                            .restriction = m->item.restriction,
+                            .trace = hti_msg_trace(m),
+                            .node = to.node,
+                            .to = to.pid};
+    ht_ref full;
+    ht_err err;
+
+    if (hti_is_local(node, to)) {
+        m->from = hti_sender(node);
+        err = put_local(node, &view, m, &full);
+    } else if ((err = cast_remote(node, &view, &full)) == HT_OK) {
+        ht_msg_free(m);
+    }
+    if (err == HT_OK) {
+        *msg = NULL;
+    }
+    return err;
 }
 
 ht_err

@@ -22,6 +22,9 @@
  * only if the mailbox or link is far over its limits.  May be called from any
  * thread. */
 ht_err hti_cast_above(ht_node *node, struct hti_view *view, ht_ref *ret_full);
+/* Like hti_cast_above(), but for a message that has already been built.  As
+ * with ht_send(), *msg is set to NULL on success. */
+ht_err hti_send_above(ht_node *node, ht_ref to, ht_msg **msg);
 /* Like hti_cast_above(), but also pauses `self` if the target was full. */
 ht_err
 hti_cast_or_pause(ht_actor *self, struct hti_view *view, uint32_t timeout_ms);
