@@ -123,15 +123,7 @@ ht_err hti_inbox_run_init(ht_actor *a)
     in->idle = false;
     prepare_callback(a, in, NULL);
     before_switch(a, in);
-    if (in->fiber != NULL) {
-        /* Don't inherit the spawner's user or restriction, since a wait would
-         * take them away from the spawner. */
-        struct hti_send_rights outer =
-            hti_send_rights_swap((struct hti_send_rights){0});
-
-        hti_inbox_switch(in);
-        (void)hti_send_rights_swap(outer);
-    }
+    hti_inbox_switch(in);
     return after_switch(in) ? in->result : HT_OK;
 }
 
