@@ -356,6 +356,9 @@ static ht_err forward(ht_actor *self,
     struct hti_origin origin;
     ht_err err;
 
+    if (hti_refuse_other_reply(self, call, method->output)) {
+        return HT_OK; /* The call has been answered. */
+    }
     if (call.id == 0 || hti_rt_call_origin(self, call, &origin) != HT_OK ||
         !(origin.term || may_be_erlang(p.node, &r->to))) {
         return ht_forward(self, call, &r->to, method->name, r->args.data,
@@ -384,7 +387,7 @@ void ht_method_forward(const ht_dest *to,
         err = request_sent(&r, forward(self, &r, method, call));
     }
     if (err != HT_OK) {
-        ht_fail(call, err, ht_strerror(err));
+        ht_fail(call, err, *ht_reason() ? ht_reason() : ht_strerror(err));
     }
 }
 
