@@ -143,6 +143,22 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     hti_codec_release(message);
 }
 
+/* Ranks the results of the actors in a call to all.  The highest one becomes
+ * the result of the whole call, which therefore claims that nobody was there,
+ * or that nothing was done, only if that is true of every actor. */
+static int rank_of(ht_err err)
+{
+    if (err == HT_ENOPROC) {
+        return 0;
+    }
+    if (err == HT_EBUSY || err == HT_EOVERLOAD || err == HT_EARGS ||
+        err == HT_EEXPIRED || err == HT_ENOCONN || err == HT_ENOVARIANT ||
+        err == HT_EDENIED) {
+        return 1;
+    }
+    return err != HT_OK ? 2 : 3;
+}
+
 /* Calls p->on_answer for every reply gathered by a call to multiple actors
  * (ht_dest.all), and returns the result of the call as a whole.  Each decoded
  * message is valid only during its callback. */
@@ -150,20 +166,31 @@ static ht_err deliver_each_reply(const struct hti_pending *p,
                                  const ht_reply *gathered)
 {
     ht_err result = gathered->err != HT_OK ? gathered->err : HT_ENOPROC;
+    ht_answer chosen = {
+        0}; /* the cursor just before the answer with `result` */
 
-    for (ht_answer one = {0}; ht_answer_next(gathered, &one);) {
+    if (gathered->len == 0) {
+        hti_note_reason(gathered->reason);
+        return gathered->err != HT_OK
+                   ? result
+                   : hti_failed_send_to_dest(result, p->to, p->variant);
+    }
+    for (ht_answer one = {0}, before = one; ht_answer_next(gathered, &one);
+         before = one) {
         ProtobufCMessage *message = NULL;
         ht_err err = hti_pending_decode(p, &one.reply, &one, &message);
 
-        result = result != HT_OK ? err : result;
+        if (rank_of(err) >= rank_of(result)) {
+            result = err;
+            chosen = before;
+        }
         ((each_fn)p->on_answer)(&one, err, message, p->data.arg);
         hti_codec_release(message);
     }
-    if (gathered->len == 0) {
-        hti_note_reason(gathered->reason);
-    }
-    if (gathered->len == 0 && gathered->err == HT_OK) {
-        (void)hti_failed_send_to_dest(result, p->to, p->variant);
+    /* Record that answer's failure again, since later answers and the callback
+     * may have overwritten it. */
+    if (result != HT_OK && ht_answer_next(gathered, &chosen)) {
+        hti_pending_note_error(p, result, &chosen.reply, &chosen);
     }
     return result;
 }

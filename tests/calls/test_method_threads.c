@@ -553,6 +553,40 @@ TEST(test_a_call_to_all_gives_each_result_to_the_callback)
     CHECK(none.runs == 0);
 }
 
+TEST(test_a_call_to_all_invites_a_retry_only_if_nobody_has_run_it)
+{
+    for (int refuser = 0; refuser < 2; refuser++) {
+        const ht_ref refs[] = {ht_find(here, "desk0"), desks[1].ref};
+        const ht_dest to = {
+            .refs = refs, .refs_count = 2, .timeout_ms = PATIENCE_MS};
+        struct seen seen = {0};
+
+        desks[refuser].refusals = desks[refuser].echoes + 1;
+        CHECK_ERR(
+            desk__desk__echo__all_wait(here, &to, SLIP(-1), on_each, &seen),
+            HT_EFAILED);
+        assert_string_equal(ht_reason(), "out of biscuits");
+        CHECK_EXPLAINS(HT_EFAILED, refuser == 0 ? "desk1" : "desk0");
+    }
+}
+
+static void note_result(ht_actor *self, ht_err err, void *seen)
+{
+    on_answer(self, err, NULL, seen);
+}
+
+TEST(test_an_asynchronous_call_to_an_empty_group_fails)
+{
+    struct seen seen = {0};
+
+    CHECK_OK(ht_attach(here, NULL, &me));
+    CHECK_OK(desk__desk__echo__all_async(me, &(ht_dest){.group = "empty"},
+                                         SLIP(1), on_each, &seen, note_result,
+                                         NULL));
+    RUN_UNTIL(me, seen.runs == 1);
+    CHECK_ERR(seen.err, HT_ENOPROC);
+}
+
 static void on_done(ht_actor *self, ht_err err, void *arg)
 {
     struct seen *seen = arg;
