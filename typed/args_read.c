@@ -103,23 +103,31 @@ static bool next_value(ht_reader *r, size_t min, ht_bytes *ret)
     return true;
 }
 
-/* Reads an unsigned integer of exactly `width` bytes.  Numbers are big-endian,
- * so the first bytes of a wider one would be another number. */
-static uint64_t read_uint(ht_reader *r, size_t width)
+/* Consumes a number of exactly `width` bytes, and returns its bytes, or NULL on
+ * error.  Numbers are big-endian, so the first bytes of a wider one would be
+ * another number. */
+static const uint8_t *next_number(ht_reader *r, size_t width)
 {
     ht_bytes value;
 
     if (!next_value(r, 1, &value)) {
-        return 0;
+        return NULL;
     }
     if (value.len != width) {
         ht_log_mistake(hti_rt_node_of_thread(), "ht_reader",
                        "a number is read with another width; read it with the "
                        "type that has written it");
         set_error(r, HT_EARGS);
-        return 0;
+        return NULL;
     }
-    return hti_get_be(value.data, width);
+    return value.data;
+}
+
+static uint64_t read_uint(ht_reader *r, size_t width)
+{
+    const uint8_t *bytes = next_number(r, width);
+
+    return bytes != NULL ? hti_get_be(bytes, width) : 0;
 }
 
 #define DEFINE_INTEGER(name, type, is_signed)                                  \
@@ -343,11 +351,12 @@ static ht_u128 term_wide(ht_term_reader *r, bool is_signed)
 
 ht_u128 ht_read_u128(ht_reader *r)
 {
-    ht_bytes value;
+    const uint8_t *bytes;
 
     IF_TERM(r, ht_u128, "an unsigned integer of 128 bits",
             term_wide(&terms, false));
-    return next_value(r, 16, &value) ? load_be128(value.data) : 0;
+    bytes = next_number(r, 16);
+    return bytes != NULL ? load_be128(bytes) : 0;
 }
 
 ht_i128 ht_read_i128(ht_reader *r)
