@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "actor/runtime.h"
+#include "typed/codec/unset_case.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/field.h"
 
@@ -175,6 +176,10 @@ static size_t put_pairs(struct writer *w, const ProtobufCMessage *m)
         Field *field = &m->descriptor->fields[i];
 
         if (!is_set(m, field)) {
+            if (hti_may_lack_case(m, field) &&
+                hti_report_unset_case(w->node, m->descriptor, field)) {
+                hti_term_fail(w->t, HT_EINVAL);
+            }
             continue;
         }
         ht_term_atom(w->t, field->name);
