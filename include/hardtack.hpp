@@ -1040,20 +1040,20 @@ template <class Out> class stream
         const auto &found = detail::method_in(service, method, in);
         const detail::arguments args(in);
 
-        type_ = found.output;
+        method_ = &found;
         to.input = found.input;
         check(ht_stream_open(node, &to, found.name, args.data, args.len,
                              &stream_));
     }
     stream(stream &&other) noexcept
-        : node_(other.node_), type_(other.type_),
+        : node_(other.node_), method_(other.method_),
           stream_(std::exchange(other.stream_, {}))
     {
     }
     stream &operator=(stream other) noexcept
     {
         std::swap(node_, other.node_);
-        std::swap(type_, other.type_);
+        std::swap(method_, other.method_);
         std::swap(stream_, other.stream_);
         return *this;
     }
@@ -1073,30 +1073,23 @@ template <class Out> class stream
      * pointer at the end of the stream. */
     message<Out> next(uint32_t timeout_ms = 0)
     {
-        ht_reply got = {};
-        const std::unique_ptr<ht_reply, void (*)(ht_reply *)> owner(
-            &got, ht_reply_fini);
+        Out *out = nullptr;
         const ht_err err =
             stream_.id != 0
-                ? ht_stream_next_wait(node_, stream_, timeout_ms, &got)
+                ? ht_method_next_wait(node_, stream_, method_, timeout_ms, &out)
                 : HT_ECLOSED;
 
         if (err == HT_ECLOSED) {
             stream_ = {};
             return nullptr;
         }
-        check(err, got.reason);
-        ht_reader reader = ht_reader_reply(&got);
-        message<Out> out(
-            reinterpret_cast<Out *>(ht_read_message(&reader, type_)));
-
-        check(ht_read_end(&reader));
-        return out;
+        check(err, ht_reason());
+        return message<Out>(out);
     }
 
   private:
     ht_node *node_;
-    const ProtobufCMessageDescriptor *type_ = nullptr;
+    const ProtobufCMethodDescriptor *method_ = nullptr;
     ht_stream stream_ = {};
 };
 
