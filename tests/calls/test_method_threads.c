@@ -434,6 +434,20 @@ TEST(test_the_destination_has_the_routing_key)
     }
 }
 
+TEST(test_a_copy_of_a_destination_outlives_the_original)
+{
+    char name[] = "desk1";
+    ht_dest to = {.name = name, .timeout_ms = PATIENCE_MS}, *copy;
+
+    CHECK_OK(ht_breaker_new(1, 1000, &to.breaker));
+    CHECK_OK(ht_dest_copy(here, &to, &copy));
+    ht_breaker_free(to.breaker);
+    name[0] = '\0';
+    assert_int_equal(who(copy), 1);
+    ht_dest_free(copy);
+    CHECK_ERR(ht_dest_copy(here, NULL, &copy), HT_EINVAL);
+}
+
 static void *echo_often(void *request)
 {
     for (int i = 0; i < 50; i++) {
