@@ -46,6 +46,7 @@ static void *change(const char *type)
     char group[NAME_BYTES];
 
     snprintf(group, sizeof(group), "%s-%s", type, ht_entity_id(self));
+    /* A page that misses this catches up with the next change. */
     (void)!ht_cast_to(
         ht_actor_node(self),
         &(ht_dest){.scope = HT_GATEWAY_SCOPE, .group = group, .all = true}, "",

@@ -20,6 +20,7 @@
 static void publish(ht_actor *self, void *arg)
 {
     (void)arg;
+    /* A page that is too slow for this state gets the next one. */
     (void)!ht_gateway_publish(ht_actor_node(self), "fleet", "Shadow",
                               ht_entity_state(self));
 }

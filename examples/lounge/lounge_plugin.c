@@ -79,6 +79,7 @@ static ht_err on_line(ht_actor *self, const char *line)
     }
     if (strcmp(line, "who") != 0) {
         (void)snprintf(text, sizeof(text), "%s: %s\n", s->user, line);
+        /* A session that has fallen behind misses the line. */
         (void)!ht_cast_to(ht_actor_node(self),
                           &(ht_dest){.group = ROOM, .all = true}, "Line", text,
                           strlen(text));

@@ -80,7 +80,8 @@ static ht_err presence_changed(ht_actor *self)
 
 /* Sends this node's lines to the other presence actors.  A group cast skips
  * members whose mailboxes are full, so we schedule another attempt if any
- * member was missed. */
+ * member was missed.  The others then get the same lines again, which is
+ * harmless. */
 static ht_err presence_publish(ht_actor *self)
 {
     ht_node *node = ht_actor_node(self);
