@@ -254,6 +254,9 @@ typedef struct ht_vec {
  * 2, 4, 8 or 16 bytes.  If the argument is an Erlang list, each integer in it
  * must fit in that size as either a signed or an unsigned number.  Reading a
  * float from such a list as an integer yields 0.
+ *
+ * Sets r->err to HT_EARGS if the argument's size is not a multiple of `width`.
+ * The binary encoding does not record the width, so no more can be checked.
  */
 HT_API ht_vec ht_read_vec(ht_reader *r, size_t width);
 /** Reads the next argument as a vector of Rust chars, and checks that each

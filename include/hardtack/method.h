@@ -107,8 +107,10 @@ ht_method_async(ht_actor *self,
  * during the callback.  on_each must not be NULL.
  *
  * Returns HT_OK if at least one actor has replied successfully, so check `err`
- * in the callback.  Otherwise returns the last actor's error, or HT_ENOPROC if
- * there was no actor to call.
+ * in the callback.  Otherwise returns one of the actors' errors, or HT_ENOPROC
+ * if there was no actor to call.  An error that means that nothing was done,
+ * such as HT_EOVERLOAD, is returned only if every actor has refused the call or
+ * is missing.
  */
 HT_API HT_MUSTUSE ht_err
 ht_method_all_wait(ht_node *node,
@@ -138,7 +140,8 @@ ht_method_all_async(ht_actor *self,
  * Passes the call or cast that a service method has received on to another
  * actor, like ht_forward().  Give the typed function the method's own `reply`
  * and `call`.  Forwarding takes the place of a reply, so an error goes to the
- * method's caller, as with ht_fail().  Does nothing if the call has ended.
+ * method's caller, as with ht_fail().  Does nothing if the call has ended. Both
+ * methods must have the same reply type; see ht_service_reply().
  */
 HT_API void ht_method_forward(const ht_dest *to,
                               const struct ProtobufCMethodDescriptor *method,
