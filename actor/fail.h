@@ -8,7 +8,8 @@
 
 #include <hardtack/actor.h>
 
-/* Like ht_actor_fail(), but the caller supplies the method name to log. */
+/* Like ht_actor_fail_verbatim(), but the caller supplies the method name to
+ * log. */
 ht_err hti_actor_fail_in(ht_actor *self, const char *method, const char *text);
 
 #endif /* HTI_ACTOR_FAIL_H */

@@ -264,12 +264,17 @@ struct caught {
             text = e.what();
         } catch (...) {
         }
-        /* A gateway hides a reason that begins with these words. */
-        std::snprintf(reason, sizeof(reason), "%s%s",
-                      expected ? "" : "uncaught exception: ", text);
+        /* A gateway hides a reason that contains these words. */
+        std::snprintf(marked, sizeof(marked), "uncaught exception: %s", text);
     }
 
-    char reason[512];
+    /* Returns the text for callers and monitors. */
+    const char *reason() const noexcept
+    {
+        return expected ? text : marked;
+    }
+
+    char marked[512];
     ht_err code = HT_EFAILED;
     const char *text = "an exception that is no std::exception";
     bool expected = false;
@@ -282,12 +287,12 @@ inline void answer(ht_actor *actor, ht_call call) noexcept
     const caught e;
 
     if (call.id != 0) {
-        ht_reply_error(actor, call, e.code, e.reason);
+        ht_reply_error(actor, call, e.code, e.reason());
     } else if (e.expected) {
         ht_cast_fail(actor, e.code, e.text, "CXX-EXCEPTION");
     }
     if (!e.expected) {
-        ht_actor_fail(actor, e.reason);
+        ht_actor_fail_verbatim(actor, e.reason());
     }
 }
 
@@ -298,7 +303,7 @@ inline ht_err report(ht_actor *actor) noexcept
     const caught e;
 
     if (actor != nullptr) {
-        ht_actor_fail(actor, e.reason);
+        ht_actor_fail_verbatim(actor, e.reason());
     } else {
         std::fprintf(stderr, "hardtack: a callback has thrown: %s\n", e.text);
     }
@@ -437,8 +442,9 @@ template <auto F> struct method_of {
  * ht::reply<Out>).  If the method is a cast, F may take just the request.
  *
  * If F throws ht::error, the call fails with that error.  Any other exception
- * fails the call with HT_EFAILED and the text of what(), and also terminates
- * the actor as ht_actor_fail() does.
+ * fails the call with HT_EFAILED, and also terminates the actor.  The reason is
+ * then "uncaught exception: " and the text of what(), which web clients do not
+ * get.
  */
 template <auto F> inline constexpr detail::method_of<F> method{};
 

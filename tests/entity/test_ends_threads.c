@@ -251,7 +251,8 @@ static void on_ended(ht_actor *self, const ht_reply *reply, void *arg)
 
     (void)self, (void)arg;
     MUST(reply->err == (fails ? HT_EFAILED : HT_ENOPROC));
-    MUST(way->end != by_fail || strcmp(reply->reason, "on purpose") == 0);
+    MUST(way->end != by_fail ||
+         strcmp(reply->reason, "the actor gave up: on purpose") == 0);
     replies++;
 }
 

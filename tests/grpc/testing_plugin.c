@@ -175,7 +175,11 @@ static void probe__fail(T(Probe_Service) * service,
 
     (void)service;
     (void)reply;
-    ht_fail(call, (ht_err)in->error, text);
+    if (in->error == HT_OK) {
+        (void)ht_actor_fail(ht_current(), text);
+    } else {
+        ht_fail(call, (ht_err)in->error, text);
+    }
     free(text);
 }
 

@@ -3,12 +3,14 @@
  * (compat_check.h), until the check reaches a verdict.  It looks for values
  * that the new code would misread, and tries out the new code's migration on
  * copies of stored states. */
+#include <hardtack/layer.h>
 #include <inttypes.h>
 
 #include "addons/entity/data/compat_check.h"
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/send/send.h"
+#include "base/data/bytes.h"
 #include "base/text/utf8.h"
 #include "proto/pb.h"
 
@@ -366,7 +368,14 @@ static void on_migration_tried(void *arg,
     }
     s->needs_migration = err != HT_OK || count > 0;
     if (s->needs_migration && s->failures++ == 0) {
-        (void)hti_utf8_copy(text, sizeof(text), reason.data, reason.len);
+        /* A finding is short, and only administrators read it. */
+        size_t skip = hti_bytes_begin(reason, HT_FAILURE_MARK)
+                          ? strlen(HT_FAILURE_MARK)
+                          : 0;
+
+        (void)hti_utf8_copy(text, sizeof(text),
+                            (const char *)reason.data + skip,
+                            reason.len - skip);
         (void)hti_utf8_format(s->failure, sizeof(s->failure),
                               "the migration fails for every state that was "
                               "tried, such as %s/%s: %s",
