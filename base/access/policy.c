@@ -562,8 +562,7 @@ bool hti_policy_decides_users(const struct hti_policy *policy,
     return may_name_users(policy, who) || denies(policy, who, NO_USER);
 }
 
-/* Returns whether `who` is a node that may announce at least one global name.
- */
+/* Returns whether `who` is a node that may announce some global name. */
 static bool may_hold_names(const struct hti_policy *policy,
                            const struct hti_principal *who)
 {

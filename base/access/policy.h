@@ -39,8 +39,14 @@
 #include <hardtack/base.h>
 
 #define HTI_SYSTEM_PREFIX "hardtack."
-#define HTI_RULES_MAX     4096
-#define HTI_TARGET_MAX    600
+/* The maximum number of rules, apart from HTI_SEND_USERS and HTI_DENY_USER. */
+#define HTI_RULES_MAX 4096
+/* The maximum number of those two.  There is room for one in each [role]
+ * section and one in each [allow] section. */
+#define HTI_USER_RULES_MAX (2 * HTI_RULES_MAX)
+#define HTI_TARGET_MAX     600
+/* The target that grants the right to send messages on behalf of a user. */
+#define HTI_SEND_USERS "send " HTI_SYSTEM_PREFIX "users"
 /* A rule with this target revokes the right to send messages on behalf of a
  * user. */
 #define HTI_DENY_USER "deny user"

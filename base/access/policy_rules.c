@@ -309,6 +309,30 @@ static ht_err index_rules(struct hti_policy *policy)
 
 /* ---- lifecycle ---------------------------------------------------------- */
 
+/* Checks the number of rules against the limits.  Each role and peer must say
+ * whether it may name users, so those rules are counted separately. */
+static bool is_within_limits(const struct hti_rule *rules,
+                             size_t count,
+                             char *why,
+                             size_t why_len)
+{
+    size_t about_users = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        about_users += equal(rules[i].target, HTI_DENY_USER) ||
+                       equal(rules[i].target, HTI_SEND_USERS);
+    }
+    if (count - about_users > HTI_RULES_MAX) {
+        snprintf(why, why_len, "more than %d rules", HTI_RULES_MAX);
+    } else if (about_users > (size_t)HTI_USER_RULES_MAX) {
+        snprintf(why, why_len, "more than %d rules about users",
+                 HTI_USER_RULES_MAX);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 ht_err hti_policy_new(const struct hti_rule *rules,
                       size_t count,
                       struct hti_policy **ret_policy,
@@ -318,8 +342,7 @@ ht_err hti_policy_new(const struct hti_rule *rules,
     struct hti_policy *policy = NULL;
     ht_err err = HT_OK;
 
-    if (count > HTI_RULES_MAX) {
-        snprintf(why, why_len, "more than %d rules", HTI_RULES_MAX);
+    if (!is_within_limits(rules, count, why, why_len)) {
         return HT_ECONFIG;
     }
     policy = calloc(1, sizeof(*policy) + count * sizeof(policy->rules[0]));

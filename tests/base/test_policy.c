@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of rights, cell by cell, and random rules against a second, naive
  * reading of them. */
+#include <hardtack/layer.h>
+
 #include <fnmatch.h>
 
 #include "base/access/policy.h"
@@ -433,6 +435,41 @@ TEST(test_each_rule_may_have_its_own_role)
         target.text = names[(i + 1) % HTI_RULES_MAX];
         CHECK(!hti_may(policy, &who, HTI_SEND, &target, "Get"));
     }
+    hti_policy_free(policy);
+}
+
+TEST(test_rules_about_users_have_a_limit_of_their_own)
+{
+    enum { COUNT = HTI_RULES_MAX + HTI_USER_RULES_MAX };
+    static struct hti_rule rules[COUNT + 1];
+    struct hti_policy *policy = NULL;
+
+    for (size_t i = 0; i <= COUNT; i++) {
+        rules[i].role = "edge";
+        rules[i].target = i < HTI_RULES_MAX ? "echo"
+                          : i % 2 == 0      ? "deny user"
+                                            : "send hardtack.users";
+    }
+    CHECK_OK(hti_policy_new(rules, COUNT, &policy, why, sizeof why));
+    hti_policy_free(policy);
+    CHECK_ERR(hti_policy_new(rules, COUNT + 1, &policy, why, sizeof why),
+              HT_ECONFIG);
+    assert_string_equal(why, "more than 8192 rules about users");
+    rules[COUNT - 1].target = "other";
+    CHECK_ERR(hti_policy_new(rules, COUNT, &policy, why, sizeof why),
+              HT_ECONFIG);
+    assert_string_equal(why, "more than 4096 rules");
+}
+
+TEST(test_a_ractor_node_needs_a_rule_to_name_a_user)
+{
+    const struct hti_principal who = {HTI_RACTOR, .name = "ractor"};
+    const struct hti_rule rule = {"ractor", .target = "send hardtack.users"};
+    struct hti_policy *policy = NULL;
+
+    CHECK((hti_policy_restriction(NULL, &who) & HT_RESTRICT_USER) != 0);
+    CHECK_OK(hti_policy_new(&rule, 1, &policy, why, sizeof why));
+    CHECK((hti_policy_restriction(policy, &who) & HT_RESTRICT_USER) == 0);
     hti_policy_free(policy);
 }
 
