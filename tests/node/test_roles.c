@@ -369,6 +369,16 @@ TEST(test_a_peer_has_the_rights_of_its_pattern)
                         &(ht_connect_opts){.encryption = HT_ENCRYPT_COOKIE}),
         HT_EDENIED);
     log_expect(&log_, "HT-NODE-UNRESTRICTED", "p19@localhost");
+
+    /* The same goes for a link that is older than the rule. */
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){0}));
+    CHECK_OK(
+        ht_connect_wait(hub, node_address(peer, address),
+                        &(ht_connect_opts){.encryption = HT_ENCRYPT_COOKIE}));
+    WAIT_FOR(call_echo(peer) == HT_OK);
+    CHECK_OK(ht_node_set_access(
+        hub, &(ht_access){.rules = list, .rules_count = COUNT}));
+    CHECK(call_echo(peer) != HT_OK);
     ht_node_free(peer);
     ht_node_free(hub);
     remove_files(&files);
