@@ -212,6 +212,7 @@ TEST(test_only_a_rule_gives_the_right_to_name_a_user)
     CHECK_OK(call_for_ann(gateway));
     CHECK_ERR(call_for_ann(device), HT_EDENIED);
     log_expect(&log_, "HT-NODE-DENIED", "verb=user");
+    CHECK(log_has(&log_, "needs the target `send hardtack.users`"));
 
     CHECK_OK(ht_send_for_user("ann"));
     for (int i = 0; i < 100; i++) {
