@@ -7,8 +7,8 @@
 #include <hardtack/kv.h>
 #include <hardtack/layer.h>
 
-#include "addons/entity/data/data.h"
 #include "addons/entity/settings.h"
+#include "base/os/error_message.h"
 
 static const ht_section sections[] = {
     {.name = "entities",
@@ -21,10 +21,8 @@ static const ht_section sections[] = {
 };
 
 /* Returns whether the file configures a store but also sets `alone`, which
- * keeps the entities out of that store.  data/watch.c detects this at run time,
- * but not when a file is only being checked, since no store is started and no
- * type is hosted then.  Files with a [postgres] section are exempt, because all
- * the types may be stored in that database. */
+ * keeps the entities out of that store.  Files with a [postgres] section are
+ * exempt, because all the types may be stored in that database. */
 static bool bypasses_store(const ht_config_file *file)
 {
     const ht_entity_config *config = ht_config_get(file, &ht_entity_part);
@@ -35,19 +33,43 @@ static bool bypasses_store(const ht_config_file *file)
            ht_config_next(file, "postgres", NULL) == NULL;
 }
 
+static _Thread_local char *failure;
+
+static const char *start_error(void)
+{
+    return hti_error_message(failure);
+}
+
+/* Validates the [entities] section, and sets the text of start_error(). */
+static ht_err check(const ht_config_file *file)
+{
+    const ht_entity_config *given = ht_config_get(file, &ht_entity_part);
+    ht_entity_config config = given != NULL ? *given : (ht_entity_config){0};
+    char why[256];
+    const char *problem =
+        bypasses_store(file)
+            ? "with alone, entities are only in memory, and not in the store "
+              "of [kv]; remove alone"
+            : hte_settings_resolve(&config, why, sizeof(why));
+
+    hti_error_message_set(&failure, problem != NULL ? problem : "");
+    return problem != NULL ? HT_ECONFIG : HT_OK;
+}
+
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
+    ht_err err;
+
     (void)ret_part;
     /* A subprocess uses its parent's settings, and the parent might not use
      * entities at all. */
     if (ht_is_subprocess(node)) {
         return HT_OK;
     }
-    if (bypasses_store(file)) {
-        hte_warn_of_unused_store(node);
-        return HT_ECONFIG;
-    }
-    return ht_entity_start(node, ht_config_get(file, &ht_entity_part));
+    err = check(file);
+    return err == HT_OK
+               ? ht_entity_start(node, ht_config_get(file, &ht_entity_part))
+               : err;
 }
 
 const ht_part ht_entity_part = {
@@ -55,4 +77,5 @@ const ht_part ht_entity_part = {
     .size = sizeof(ht_entity_config),
     .sections = sections,
     .start = start,
+    .start_error = start_error,
 };

@@ -3,7 +3,7 @@
  * configuration file. */
 #include "addons/entity/settings.h"
 
-#include <hardtack/entity.h>
+#include <string.h>
 
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/limits.h"
@@ -60,3 +60,24 @@ const ht_setting hte_settings[] = {
          "subprocess's entity types.  `warn` only warns, and refuses nothing."},
     {HTI_END_OF_OWN_SECTION},
 };
+
+bool hte_is_name(const char *text)
+{
+    return text != NULL && text[0] != '\0' && text[hte_type_len(text)] == '\0';
+}
+
+const char *
+hte_settings_resolve(ht_entity_config *config, char *why, size_t why_len)
+{
+    if (hti_settings_fill(hte_settings, config, sizeof(*config), why,
+                          why_len) != HT_OK) {
+        return why;
+    }
+    if (strcmp(config->changes, "check") != 0 &&
+        strcmp(config->changes, "strict") != 0 &&
+        strcmp(config->changes, "warn") != 0) {
+        return "changes must be check, strict or warn";
+    }
+    return config->alone || hte_is_name(config->store) ? NULL
+                                                       : "store " HTE_NAME_RULE;
+}

@@ -167,9 +167,6 @@ void hte_state_rewritten(struct hte_type *type,
 /* Marks the JSON copies of unmigrated states as stale, and logs the warnings
  * described in watch.c, such as for types that have states but no host. */
 void hte_watch_tick(struct hte_manager *manager);
-/* Warns, once, that the `alone` setting bypasses this node's store.  May be
- * called from any thread. */
-void hte_warn_of_unused_store(ht_node *node);
 
 /* ---- write.c ------------------------------------------------------------- */
 

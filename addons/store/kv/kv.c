@@ -108,6 +108,7 @@ static ht_err resolve_config(const ht_kv_config *config,
                             why, sizeof(why));
     hts_raft_set_error("", why);
     if (err == HT_OK && !hts_raft_group_valid(ret_config->store)) {
+        hts_raft_set_error("store", "needs 1 to 64 of a-z A-Z 0-9 . _ -");
         err = HT_EINVAL;
     }
     return err;
