@@ -211,9 +211,7 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     err = htp_part_check(node, file);
     while (err == HT_OK &&
            (at = ht_config_next(file, HTP_SECTION, at)) != NULL) {
-        if (is_used(file, at)) {
-            err = connect_section(node, at, kv_config_for(file, at));
-        }
+        err = connect_section(node, at, kv_config_for(file, at));
     }
     return err;
 }
