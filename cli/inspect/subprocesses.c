@@ -562,10 +562,13 @@ static int run_change(struct subprocesses *in,
     return code;
 }
 
-static int run_upgrade(void *in)
+static int run_upgrade(void *arg)
 {
-    return run_change(in, ((struct subprocesses *)in)->check ? try_upgrade
-                                                             : upgrade);
+    const struct subprocesses *in = arg;
+
+    return in->strict && in->force
+               ? cli_usage("give --strict or --force")
+               : run_change(arg, in->check ? try_upgrade : upgrade);
 }
 
 static int run_rollback(void *in)

@@ -5,6 +5,7 @@ UPGRADES and CONNECTIONS set the size of the scenario under load.
 """
 import os
 import selectors
+import signal
 import socket
 import time
 from pathlib import Path
@@ -194,14 +195,29 @@ def a_save_hangs(scene):
 
 
 @scenario
-def a_strict_upgrade_leaves_no_actor_behind(scene):
+def an_upgrade_leaves_no_actor_behind(scene):
     node, port = start(scene)
     client = Client(scene, port).begin()
     install(scene, 2, "save-hangs")
     contains(node.run("upgrade", "shop", "--strict").out, "; carried 4 actors and 2 descriptors")
     pid = running(node)["pid"]
     install(scene, 3)
-    contains(node.run("upgrade", "shop", "--strict", code=1).err, "not all actors can be carried: the save of quirk has not returned")
+    contains(node.run("upgrade", "shop", "--strict", "--force", code=2).err, "give --strict or --force")
+    contains(node.run("upgrade", "shop", code=1).err, "not all actors can be carried: the save of quirk has not returned")
+    equal(running(node)["pid"], pid, "the process")
+    client.finish()
+    node.kill()
+
+
+@scenario
+def a_reload_leaves_no_actor_behind(scene):
+    node, port = start(scene, "save-hangs")
+    client = Client(scene, port).begin()
+    pid = running(node)["pid"]
+    config = Path(scene.path("a.conf"))
+    scene.write(config.name, config.read_text(encoding="utf-8").replace("probation = off", "probation = off\nwatchdog = 1h"))
+    node.signal(signal.SIGHUP)
+    node.logged("not all actors can be carried")
     equal(running(node)["pid"], pid, "the process")
     client.finish()
     node.kill()
