@@ -76,6 +76,7 @@ def first_example_of_the_page(scene):
     scene.run("cert", "ca", "ca")
     scene.run("cookie", "-o", "edge")
     example = re.search(r"```ini\n(\[role edge\].*?)```", PAGE, re.DOTALL)[1].replace("/etc/hardtack/edge-cookie", "edge")
+    example += re.search(r"(\[allow desk\].*?)```", PAGE, re.DOTALL)[1]
     hub = start(scene, "hub", f"{example}[allow json]\nrole = edge\ntargets = {DESCRIBE}\n{STORE}{plugin(scene, 'calculator')}", certified=True)
     check_edge(hub, start(scene, "edge-1", cookie="edge", hub=hub, certified=True))
 
