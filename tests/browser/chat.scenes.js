@@ -20,7 +20,7 @@ class Chat {
     const folder = path.join(scene.build, "examples", "chat");
     this.config = scene.path("chat.conf");
     fs.writeFileSync(this.config, `[security]\ncookie_file = ${scene.cookie}\n[limits]\nredial_max = 200ms\nheartbeat = 200ms\nsilence = 1s\n` +
-      `[gateway]\nport = any\ntoken_key_file = ${this.key}\npublic = send chat-login\norigins = *\n` +
+      `[gateway]\nport = any\ntoken_key_file = ${this.key}\npublic = send chat-login, hardtack.metrics\norigins = *\n` +
       `pages = ${path.join(EXAMPLE, "page")}\n[plugin chat]\npath = ${path.join(folder, "chat_plugin.so")}\n` +
       `[plugin login]\npath = ${path.join(folder, "login_plugin.so")}\nargs = ${this.key}\n` +
       "[clients players]\nclaim = *\ntargets = send chat\n", { mode: 0o600 });

@@ -95,7 +95,7 @@ def tell_flood(nodes, method):
 @scenario
 def soak(scene):
     text = ("[node]\nthreads = 16\ntransitive = no\n[security]\ncookie_file = %s\n"
-            "[gateway]\naddress = 127.0.0.1\nport = any\n" % scene.make_cookie())
+            "[gateway]\naddress = 127.0.0.1\nport = any\npublic = hardtack.metrics\n" % scene.make_cookie())
     config = scene.write("node.conf", text + "dashboard = local\n")
     plain = scene.write("plain.conf", text)
     args = ["--load", scene.plugin("soak"), "--silence", "30s", "--drain", "2s"]
