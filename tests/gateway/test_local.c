@@ -78,6 +78,18 @@ TEST(test_another_machine_is_not_local_by_saying_localhost)
     expect_local("Other", false);
 }
 
+TEST(test_a_page_of_any_origin_is_not_local_although_its_browser_is)
+{
+    static const char *const any[] = {"*"};
+
+    gate_stop(&gate);
+    gate_start(&gate, &(ht_gateway_config){.dashboard = HT_DASHBOARD_LOCAL,
+                                           .origins = any,
+                                           .origins_count = 1});
+    expect_local("Other", true);
+    expect_local("Origin: https://other.example\r\nOther", false);
+}
+
 TEST(test_no_request_with_a_header_of_a_proxy_is_local)
 {
     static const char *const headers[] = {

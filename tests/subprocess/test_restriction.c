@@ -40,7 +40,7 @@ TEST(test_a_cast_keeps_each_restriction_between_any_two_places)
         CHECK_OK(ht_group_join(node_at(to), NULL, "receivers", ref));
         run(1000);
         for (enum place from = PARENT; from < PLACES; from++) {
-            for (unsigned bit = 1; bit <= HT_RESTRICT_USER; bit *= 2) {
+            for (unsigned bit = 1; bit <= HT_RESTRICT_NAMES; bit *= 2) {
                 assert_int_equal(cast_with(bit, from) & bit, bit);
             }
         }

@@ -124,3 +124,11 @@ def a_declaration_changes_nothing_that_is_stored(scene):
     contains(refusal, 'an Any must be given as "type_url"')
     equal("declared" in refusal, False, refusal)
     node.stop()
+
+
+@scenario
+def a_cast_to_all_fails_if_a_member_is_full(scene):
+    node = scene.node("a", "--load", scene.plugin("inspect"))
+    node.run("cast", "worker", "Wait", "--raw", "00")
+    until("the mailbox is full", lambda: not node.run("cast", "worker", "Put", "--raw", "00", code=None).ok)
+    contains(node.run("cast", "group:crew", "Put", "--all", "--raw", "00", code=1).err, "2 members got the message, but others refused it")

@@ -54,3 +54,19 @@ def one_of_two_sections_for_an_address_is_removed(scene):
     reload(a, plain)
     a.sees(b)
     equal(links_made(a, b), made, "the number of links to b")
+
+
+@scenario
+def an_invalid_peer_changes_nothing(scene):
+    b, c = scene.node("b"), scene.node("c")
+    right = f"address = {b.address()}"
+    a = scene.node("a", config=configure(scene, [right]))
+    a.sees(b)
+    for wrong, reason in [("address = b:port", "peer b:port"), (right + "\nencryption = tls", "tls_cert_file is not set"),
+                          (right + "\nencryption = none\nserver_name = b", "server_name needs")]:
+        configure(scene, [f"address = {c.address()}", wrong])
+        a.signal(signal.SIGHUP)
+        a.logged(reason)
+    equal((a.log().count("HT-NODE-RELOAD-FAILED"), a.log().count("HT-NODE-RELOAD-PEER")), (3, 0), "the failed reloads and the changed peers")
+    a.sees(b)
+    equal(links_made(a, b), 1, "the number of links to b")
