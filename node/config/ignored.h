@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ignored.h - logs warnings about node settings that have no effect.  A node
- * with such settings still starts, unless they appear to give a protection. The
- * arguments must already have been validated (config.h).
+ * with such settings still starts, unless they appear to give a protection.
+ * The arguments must already have been validated (config.h).
  *
  * Thread: any. */
 #ifndef HTI_NODE_CONFIG_IGNORED_H

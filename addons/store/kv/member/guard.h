@@ -21,8 +21,8 @@ bool hts_kv_guard_ask(struct hts_kv *kv, const Ask *ask);
 /* Returns whether a restricted caller may run this command.  With
  * `keeps_names`, it may not change global names either.  Sets *ret_by_state if
  * the verdict depends on the current state: the command deletes keys that it
- * does not name, and is allowed only because none of them belongs to an entity.
- * A member that is lagging could be wrong about that. */
+ * does not name, and is allowed only because none of them is guarded.  A
+ * member that is lagging could be wrong about that. */
 bool hts_kv_guard_command(struct hts_kv *kv,
                           const Command *command,
                           bool keeps_names,
