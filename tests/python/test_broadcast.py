@@ -142,6 +142,21 @@ class Broadcast(Pair):
         await waiting
         await until(lambda: [member.seen for member in members] == [[2], [1, 2], [1, 2]])
 
+    async def test_a_cast_raises_busy_only_if_no_member_has_it(self):
+        slow, quick = Member(), Member()
+        (ref,) = await self.join("partial", [slow])
+        with self.assertRaises(hardtack.Busy):
+            while True:
+                await self.server.actor(ref, Member, timeout=0.05).block.cast()
+        crew = self.server.group("partial", Member, all=True, timeout=0.02)
+        with self.assertRaises(hardtack.Busy):
+            await crew.note.cast(1)
+        self.server.spawn(quick, groups=["partial"])
+        with self.assertRaises(hardtack.Partial):
+            await crew.note.cast(2)
+        await until(lambda: quick.seen == [2])
+        slow.gate.set()
+
 
 class Crowd(Pair):
     async def test_more_members_than_the_node_describes_at_once(self):
