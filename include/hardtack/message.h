@@ -51,8 +51,9 @@ extern "C" {
  * the strings, arrays and submessages of `into` become invalid.  On error,
  * nothing is changed.  The running time grows with the size of both messages.
  *
- *   HT_EINVAL   The arguments are not messages of the same type, or their code
- *               was generated with optimize_for = CODE_SIZE.
+ *   HT_EINVAL   The arguments are not messages of the same type, their code
+ *               was generated with optimize_for = CODE_SIZE, or an `optional`
+ *               field of `from` has a value but no case.
  *   HT_ETOOBIG  Messages are nested more than 100 levels deep.
  *   HT_ENOMEM   Out of memory.
  */
