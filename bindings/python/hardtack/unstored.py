@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fails a call that changes public data that is not stored, before its reply can confirm the change.
+"""Finds changes to an entity's public data that is not stored, before a reply can confirm them.
 
-The runner compares snapshots of the object from before and after the program's code runs. It checks the entity's own attributes in every
-call, and those of its class and its stored dataclasses in a sample of the calls.
+Every call compares the values and the lengths of the unstored attributes of the entity and its class, and fails if its handler has changed
+one. Only a sample of the calls looks deeper. An error must not be intermittent, so what a sample finds is logged as a warning.
 """
 
 import collections
@@ -11,10 +11,11 @@ import datetime
 import decimal
 import enum
 import itertools
+import operator
+import types
 import uuid
-from collections.abc import Iterator
-from collections.abc import Set as AbstractSet
-from typing import Any
+from collections.abc import Generator, Iterator
+from typing import Any, NamedTuple
 
 from . import hints, models
 from .actors import Entity, shape_of
@@ -25,10 +26,10 @@ FIRST, EVERY = 100, 1024  # The first FIRST runs are all checked, and after that
 VALUES_MAX, DEPTH_MAX = 256, 8
 _SCALARS = (type(None), int, float, str, bytes, decimal.Decimal, uuid.UUID, datetime.date, datetime.timedelta, enum.Enum)
 _SEQUENCES = (list, tuple, set, frozenset, bytearray, collections.deque)
+_MUTABLE_SEQUENCES = (list, set, bytearray, collections.deque)
 
 # Maps each attribute to the scalar values it contains, or to None if it holds something other than plain data.
 Snapshot = dict[str, list[Any] | None]
-_OF_CLASS = "class "  # the prefix of the snapshot key for a class attribute
 
 
 def is_sampled(runs: dict[Any, int], what: object) -> bool:
@@ -61,9 +62,9 @@ def _flatten(value: Any, depth: int) -> Iterator[Any]:
         yield from _flatten(part, depth + 1)
 
 
-def _contents(value: Any, most: int = VALUES_MAX) -> list[Any] | None:
+def _contents(value: Any) -> list[Any] | None:
     try:
-        return list(itertools.islice(_flatten(value, 0), most))
+        return list(itertools.islice(_flatten(value, 0), VALUES_MAX))
     except Exception:  # noqa: BLE001  # another thread may be changing the value, and a check must never fail a call
         return None
 
@@ -76,54 +77,190 @@ def _changed(before: Snapshot, after: Snapshot) -> Iterator[str]:
             yield name
 
 
-def _unstored(owner: Any, attributes: dict[str, Any], stored: AbstractSet[str], prefix: str, most: int = VALUES_MAX) -> Snapshot:
-    """Snapshots the public `attributes` of `owner` that are not in `stored`, skipping methods and cached properties."""
-    return {
-        prefix + name: _contents(attributes.get(name), most)
-        for name in attributes.keys() - stored
-        if name[:1] != "_" and not any(hasattr(type(vars(base).get(name)), "__get__") for base in owner.__mro__)
-    }
-
-
 def _is_plain_dataclass(cls: Any) -> bool:
     """Returns whether `cls` is a dataclass with no custom constructor. Such a constructor may derive extra attributes on each load."""
     source = getattr(getattr(cls.__init__, "__code__", None), "co_filename", "")
     return source == "<string>" and dataclasses.is_dataclass(cls) and not hasattr(cls, "__post_init__")
 
 
-def snapshot(entity: Entity, is_deep: bool) -> Snapshot:
-    """Snapshots the entity's public attributes that are not stored.
+def _is_container(value: Any) -> bool:
+    return type(value) in _MUTABLE_SEQUENCES or issubclass(type(value), dict)
 
-    Unless `is_deep`, it has only scalars and the lengths of containers, and omits the class and the stored dataclasses.
-    """
-    cls, stored = type(entity), shape_of(type(entity)).stored_names
-    found = _unstored(cls, vars(entity), stored, "", VALUES_MAX if is_deep else 1)
-    if is_deep:
-        shared = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).items()}
-        found |= _unstored(cls, shared, set(), _OF_CLASS)
-        for name in stored:
+
+class _Mark(NamedTuple):
+    """What an attribute held at some moment."""
+
+    value: Any = None
+    length: int = 0  # the length of a mutable container, and otherwise 0
+    copy: Any = None  # a shallow copy of a mutable container with up to VALUES_MAX items, and otherwise the value itself
+
+    def differs(self, value: Any) -> bool:
+        """Returns whether `value` is other data, or is the same container with another length. Non-data, such as a lock, never differs."""
+        if value is self.value and (not _is_container(value) or len(value) == self.length):
+            return False
+        before, after = _contents(self.copy), _contents(value)
+        return before is not None and after is not None and (value is self.value or before != after)
+
+
+def _mark(value: Any) -> _Mark:
+    if not _is_container(value):
+        return _Mark(value, 0, value)
+    if len(value) > VALUES_MAX:
+        return _Mark(value, len(value), value)
+    return _Mark(value, len(value), dict.copy(value) if isinstance(value, dict) else value.copy())
+
+
+def _is_descriptor(value: Any) -> bool:
+    return hasattr(type(value), "__get__")
+
+
+class _Shared:
+    """The public data attributes of an entity class, apart from its ClassVars. Calls reuse this record until the class changes."""
+
+    def __init__(self, cls: type[Entity]) -> None:
+        namespaces = [vars(base) for base in cls.__mro__[:-1] if "_hardtack_base" not in vars(base)]
+        found = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).copy().items() if name[:1] != "_"}
+        stored = shape_of(cls).stored_names
+        # The instance attributes that need no check: stored ones, cached properties, and the private ones that own() has seen.
+        self._exempt = stored | {name for name, value in found.items() if _is_descriptor(value)}
+        self.marks = {
+            name: _mark(value)
+            for name, value in found.items()
+            if not _is_descriptor(value) and (name in stored or not hints.is_annotated(cls, name))
+        }
+        # The containers whose items may be replaced without making this record outdated. Each call must copy them again.
+        self.filled = [name for name, mark in self.marks.items() if 0 < mark.length <= VALUES_MAX and name not in stored]
+        self._values = [mark.value for mark in self.marks.values()]
+        self._owners, self._absent = itertools.repeat(cls), itertools.repeat(None)
+        self._sized = [*namespaces, *filter(_is_container, self._values)]
+        self._lengths = list(map(len, self._sized))
+
+    def is_current(self) -> bool:
+        """Returns whether the class still has these values and lengths. Every call asks twice, so the loops run in C."""
+        values = map(getattr, self._owners, self.marks, self._absent)
+        return list(map(len, self._sized)) == self._lengths and all(map(operator.is_, values, self._values))
+
+    def own(self, entity: Entity) -> dict[str, Any]:
+        """Returns the public attributes of the entity itself that are not stored."""
+        if self._exempt.issuperset(vars(entity)):
+            return {}
+        found = {name: value for name, value in vars(entity).copy().items() if name not in self._exempt}
+        if len(self._exempt) < VALUES_MAX:
+            self._exempt.update(name for name in found if name[:1] == "_")
+        return {name: value for name, value in found.items() if name[:1] != "_"}
+
+
+def _undo(cls: type, name: str, mark: _Mark | None) -> None:
+    """Takes back a change to a class attribute, so that a retry fails too. `mark` is None if the attribute is new."""
+    owner = next((base for base in cls.__mro__ if name in vars(base)), cls)
+    if mark is None:
+        delattr(owner, name)
+        return
+    setattr(owner, name, mark.value)
+    if mark.copy is not mark.value:
+        mark.value.clear()
+        (mark.value.update if isinstance(mark.value, dict | set) else mark.value.extend)(mark.copy)
+
+
+def _describe(cls: type[Entity], name: str, *, is_shared: bool, by: str = "by a handler") -> str:
+    cure = "To store it, annotate it in the body of its class."
+    if not is_shared:
+        cure += "  Otherwise, begin its name with an underscore."
+    elif name in shape_of(cls).stored_names:
+        cure = f"Change self.{name} instead of the class."
+    else:
+        cure += "  To share it between all entities, annotate it as a ClassVar."
+    return f"{cls.__qualname__}.{name} is changed {by}, but is not stored.  {cure}"
+
+
+class Check:
+    """Finds the unstored changes of one call. It is paused while the handler waits, so that other code cannot fail the call."""
+
+    __slots__ = ("_copies", "_entity", "_is_finished", "_may_undo", "_mistake", "_own", "_sample", "_shared", "_touched")
+
+    def __init__(self, entity: Entity, is_sampled: bool, may_undo: bool) -> None:
+        """`may_undo` is False if other threads run alongside the handler, because a change to the class might then be theirs."""
+        self._entity, self._may_undo, self._mistake, self._is_finished = entity, may_undo, "", False
+        self._touched: dict[str, _Mark] = {}  # the entity's attributes that the handler has changed, as they were before
+        self.resume()
+        self._sample = self._take_sample() if is_sampled else None
+
+    def resume(self) -> None:
+        """Records the attributes, just before the handler starts or continues."""
+        if self._is_finished:
+            return
+        entity = self._entity
+        shared: _Shared | None = entity._hardtack_shape.shared
+        if shared is None or not shared.is_current():
+            shared = entity._hardtack_shape.shared = _Shared(type(entity))
+        self._shared, own = shared, shared.own(entity)
+        self._own: dict[str, _Mark] | None = {name: _mark(value) for name, value in own.items()} if own else {}  # None while paused
+        self._copies = {name: _mark(shared.marks[name].value) for name in shared.filled} if shared.filled else None
+
+    def pause(self) -> None:
+        """Notes what the handler has changed since resume()."""
+        before, self._own = self._own, None
+        if before is None:
+            return
+        if not self._shared.is_current():
+            self._check_class()
+        for name, value in self._shared.own(self._entity).items():
+            mark = before.get(name) or self._shared.marks.get(name) or _Mark()
+            if mark.differs(value):
+                self._touched.setdefault(name, mark)
+
+    def _check_class(self) -> None:
+        cls, before = type(self._entity), self._shared.marks | (self._copies or {})
+        for name, now in _Shared(cls).marks.items():
+            if before.get(name, _Mark()).differs(now.value):
+                self._mistake = self._mistake or _describe(cls, name, is_shared=True)
+                if self._may_undo:
+                    _undo(cls, name, before.get(name))
+
+    @types.coroutine
+    def steps(self, handler: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
+        """Runs an async handler, and pauses the check whenever the handler waits."""
+        resume, value = handler.send, None
+        try:
+            while True:
+                awaited = resume(value)
+                self.pause()
+                try:
+                    resume, value = handler.send, (yield awaited)
+                except BaseException as error:  # noqa: BLE001  # the handler gets it
+                    resume, value = handler.throw, error
+                self.resume()
+        except StopIteration as end:
+            return end.value
+        finally:
+            del value  # It may be the exception that is leaving, whose traceback refers to this frame.
+
+    def finish(self) -> str:
+        """Returns an error message if the handler has left an unstored change, and otherwise an empty string."""
+        if self._is_finished:
+            return self._mistake
+        self.pause()
+        self._is_finished = True
+        for name, mark in self._touched.items():  # A handler may set an attribute while it waits, if it then puts the old value back.
+            if not self._mistake and mark.differs(vars(self._entity).get(name, mark.value)):
+                self._mistake = _describe(type(self._entity), name, is_shared=False)
+        if self._sample is not None and not self._mistake:
+            for is_shared, before, after in zip((False, True), self._sample, self._take_sample()):
+                for name in _changed(before, after):
+                    warn_once(_describe(type(self._entity), name, is_shared=is_shared, by="during a call"))
+        return self._mistake
+
+    def _take_sample(self) -> tuple[Snapshot, Snapshot]:
+        """Returns deep snapshots of the unstored attributes: first of the entity and its stored dataclasses, and then of its class."""
+        entity, own = self._entity, self._shared.own(self._entity)
+        for name in entity._hardtack_shape.stored_names:
             value: Any = vars(entity).get(name)
             if _is_plain_dataclass(type(value)):
-                found |= _unstored(type(value), getattr(value, "__dict__", {}), value.__dataclass_fields__.keys(), name + ".")
-    return found
-
-
-def find_change(entity: Entity, before: Snapshot, is_deep: bool) -> str:
-    """Returns an error message if a handler has changed an attribute in the snapshot `before` or has added one, and otherwise nothing."""
-    cls = type(entity)
-    for key in _changed(before, snapshot(entity, is_deep)):
-        name, cure = key.removeprefix(_OF_CLASS), "To store it, annotate it in the body of its class."
-        if name == key:
-            cure += "  Otherwise, begin its name with an underscore."
-        elif name in shape_of(cls).stored_names:
-            cure = f"Change self.{name} instead of the class."
-        elif hints.is_annotated(cls, name):
-            continue
-        else:
-            cure += "  To share it between all entities, annotate it as a ClassVar."
-        shape_of(cls).runs.clear()  # Keep sampling every call, so that the mistake never starts to pass.
-        return f"{cls.__qualname__}.{name} is changed by a handler, but is not stored.  {cure}"
-    return ""
+                for extra in getattr(value, "__dict__", {}).keys() - value.__dataclass_fields__.keys():
+                    if extra[:1] != "_" and not _is_descriptor(getattr(type(value), extra, None)):
+                        own[f"{name}.{extra}"] = vars(value).get(extra)
+        shared = {name: _contents(getattr(type(entity), name, None)) for name in self._shared.marks}
+        return {name: _contents(value) for name, value in own.items()}, shared
 
 
 def start_values(entity: Entity) -> Snapshot:
