@@ -27,6 +27,11 @@ class Logged(Case):
 
 
 class Rollbacks(Case):
+    async def entity(self, cls):
+        self.host = await self.node(entities_alone=True)
+        self.host.host(cls)
+        return self.host.entity(cls, "a", timeout=PATIENCE)
+
     async def cart(self):
         """Returns a cart that has had one tea, and the list of its hooks that have run."""
         hooks = []
@@ -51,6 +56,7 @@ class Rollbacks(Case):
                     self.notes[0] = steps
                 if "forget" in steps:
                     self.forget()
+                    self.items[0].count += "refill" in steps
                 if "wait" in steps:
                     hooks.append("wait")
                     await asyncio.Event().wait()
@@ -65,9 +71,7 @@ class Rollbacks(Case):
             async def _refuse(self):
                 raise hardtack.Refused("no")
 
-        node = await self.node(entities_alone=True)
-        node.host(Cart)
-        self.cls, cart = Cart, node.entity(Cart, "a", timeout=PATIENCE)
+        self.cls, cart = Cart, await self.entity(Cart)
         self.assertEqual(await cart.work("add"), 1)
         return cart, hooks
 
@@ -104,6 +108,25 @@ class Rollbacks(Case):
         await cart.work("forget")
         self.assertEqual(await cart.work("add"), 1)
         self.assertEqual(hooks, ["start", "stop with 0", "start"])
+
+    async def test_forget_replaces_the_object_even_if_a_change_follows(self):
+        cart, _ = await self.cart()
+        await cart.work("forget, refill")
+        self.assertEqual(await cart.work("add"), 2)
+
+    async def test_a_forget_of_on_start_is_not_repeated_while_the_entity_is_awake(self):
+        class Session(hardtack.Entity):
+            notes = hardtack.Rows(int, str)
+
+            def on_start(self):
+                self.forget()
+
+            async def note(self, number: int) -> int:
+                self.notes[number] = "seen"
+                return len(await self.notes.list())
+
+        session = await self.entity(Session)
+        self.assertEqual([await session.note(number) for number in range(3)], [1, 2, 3])
 
 
 class NewerFields(Logged):
