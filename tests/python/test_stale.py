@@ -128,6 +128,41 @@ class Rollbacks(Case):
         session = await self.entity(Session)
         self.assertEqual([await session.note(number) for number in range(3)], [1, 2, 3])
 
+    async def test_an_index_of_init_outlasts_the_reload_of_another_attribute(self):
+        class Cart(hardtack.Entity):
+            items: list[Item] = [Item()]  # noqa: RUF012
+            log: list[str] = []  # noqa: RUF012
+
+            def __init__(self):
+                self._tea = self.items[0]
+                self.log.clear()
+
+            def add(self, fails: bool = False) -> int:
+                self._tea.count += 1
+                self.log.append("added")
+                if fails:
+                    raise hardtack.Refused
+                return self.items[0].count
+
+        cart = await self.entity(Cart)
+        await cart.add()
+        with self.assertRaises(hardtack.Refused):
+            await cart.add(fails=True)
+        self.assertEqual(await cart.add(), 2)
+
+    async def test_an_alias_of_a_container_that_init_makes_is_refused(self):
+        class Queue(hardtack.Entity):
+            jobs: list[str]
+
+            def __init__(self):
+                self.jobs = self._pending = []
+
+            def add(self) -> None:
+                self._pending.append("lost")
+
+        with self.assertRaisesRegex(hardtack.Failed, "Queue._pending would not refer to the stored jobs"):
+            await (await self.entity(Queue)).add()
+
 
 class NewerFields(Logged):
     Newer = dataclasses.make_dataclass("Newer", [("street", str), ("floor", int)])

@@ -278,6 +278,21 @@ def check_init(entity: Entity, before: Snapshot) -> None:
         )
 
 
+def check_aliases(entity: Entity, made: dict[str, Any]) -> None:
+    """Raises TypeError if an attribute refers to a container from __init__ that a stored value has replaced.
+
+    `made` holds the attributes as __init__ left them.
+    """
+    now = vars(entity)
+    replaced = {id(value): name for name, value in made.items() if now[name] is not value and _is_container(value)}
+    for alias, value in now.items() if replaced else ():
+        if name := replaced.get(id(value)):
+            raise TypeError(
+                f"{type(entity).__qualname__}.{alias} would not refer to the stored {name}, which __init__ changes.  "
+                f"Set {alias} in on_start()."
+            )
+
+
 def differs(entity: Entity, stored: bytes) -> bool:
     try:
         return shape_of(type(entity)).save(entity) != stored
