@@ -2,8 +2,11 @@
 """An entity's indexes and caches never outlive its state, and the fields of newer code are kept."""
 
 import asyncio
+import contextlib
 import dataclasses
 import logging
+from collections.abc import AsyncIterator
+from unittest import mock
 
 import hardtack
 from hardtack import arguments, link
@@ -44,7 +47,7 @@ class Rollbacks(Case):
                 self._tea = self.items[0]
 
             def on_start(self):
-                hooks.append("start")
+                hooks.extend(["start"] * (self.id == "a"))
 
             def on_stop(self):
                 hooks.append(f"stop with {self.items[0].count}")
@@ -60,6 +63,8 @@ class Rollbacks(Case):
                 if "wait" in steps:
                     hooks.append("wait")
                     await asyncio.Event().wait()
+                if "relay" in steps:
+                    await self.node.entity(Cart, "b", timeout=PATIENCE).work("refuse")
                 if "gather" in steps:
                     await asyncio.gather(self._refuse())
                 if "refuse" in steps:
@@ -67,6 +72,9 @@ class Rollbacks(Case):
                 if "fail" in steps:
                     raise KeyError("bug")
                 return self.items[0].count
+
+            def parse(self, text: str) -> int:
+                return int(text)
 
             async def _refuse(self):
                 raise hardtack.Refused("no")
@@ -85,12 +93,116 @@ class Rollbacks(Case):
     async def test_a_refusal_without_changes_keeps_the_object(self):
         self.assertEqual(await self.hooks_after("refuse"), ["start"])
 
+    async def test_other_failures_without_changes_keep_the_object(self):
+        self.assertEqual(await self.hooks_after("relay"), ["start"])
+        cart, hooks = await self.cart()
+        with self.assertRaisesRegex(hardtack.Failed, "ValueError"):
+            await cart.parse("tea")
+        caller = asyncio.create_task(cart.work("wait"))
+        await until(lambda: "wait" in hooks)
+        caller.cancel()
+        self.assertEqual(await cart.work("add"), 2)
+        self.assertEqual(hooks, ["start", "wait"])
+
+    async def test_a_refusal_leaves_no_list_shared(self):
+        class Game(hardtack.Entity):
+            rounds: dict[str, list[str]] = {"now": [], "last": []}  # noqa: RUF012
+            best: list[str] = []  # noqa: RUF012
+
+            def refuse(self, is_deep: bool) -> None:
+                if is_deep:
+                    self.rounds["last"] = self.rounds["now"]
+                else:
+                    self.best, self._memo = self.rounds["now"], 1
+                raise hardtack.Refused
+
+            def move(self) -> list[str]:
+                self.rounds["now"].append("e4")
+                return self.rounds["last"] + self.best
+
+        class WatchedGame(Game):
+            async def watch(self) -> AsyncIterator[int]:
+                yield 0
+
+        for cls, is_deep in (Game, False), (Game, True), (WatchedGame, True):
+            with self.subTest(cls=cls.__name__, is_deep=is_deep):
+                game = await self.entity(cls)
+                with self.assertRaises(hardtack.Refused):
+                    await game.refuse(is_deep)
+                self.assertEqual(await game.move(), [])
+
+    async def test_the_old_object_stops_before_the_new_one_starts_and_cannot_read_rows(self):
+        events, objects, may_stop = [], [], asyncio.Event()
+
+        class Device(hardtack.Entity):
+            count: int = 0
+            jobs = hardtack.Rows(int, int)
+
+            def on_start(self):
+                objects.append(self)
+                events.append("start")
+
+            async def on_stop(self):
+                await may_stop.wait()
+                events.append("stop")
+
+            def work(self, fails: bool) -> None:
+                self.count += 1
+                if fails:
+                    raise hardtack.Refused
+
+        device = await self.entity(Device)
+        with self.assertRaises(hardtack.Refused):
+            await device.work(True)
+        runner = self.host._link.runners[objects[0]._runner().pid]  # The old object has a runner of its own.
+        with mock.patch.object(hardtack.runner, "SHUTDOWN_MS_DEFAULT", 1000 * PATIENCE):
+            call = asyncio.create_task(device.work(False))
+            await until(lambda: call.done() or any(running.task for running in runner._running))
+            may_stop.set()
+            await call
+        self.assertEqual(events, ["start", "stop", "start"])
+        with self.assertRaises(hardtack.NoActor):
+            await objects[0].jobs.get(1)
+
+    async def test_a_lost_stream_does_not_interrupt_the_start_of_the_new_object(self):
+        starts, is_starting, has_left = [], asyncio.Event(), asyncio.Event()
+
+        class Board(hardtack.Entity):
+            count: int = 0
+            notes = hardtack.Rows(int, str)
+
+            async def on_start(self):
+                starts.append(self)
+                if len(starts) > 1:
+                    is_starting.set()
+                    await has_left.wait()
+                self.notes[len(starts)] = "started"
+
+            async def watch(self) -> AsyncIterator[int]:
+                try:
+                    yield self.count
+                    await asyncio.Event().wait()
+                finally:
+                    await is_starting.wait()
+                    has_left.set()
+
+            def spoil(self) -> None:
+                self.count += 1
+                raise hardtack.Refused
+
+        board = await self.entity(Board)
+        async with contextlib.aclosing(board.watch.stream()) as first, contextlib.aclosing(board.watch.stream()) as second:
+            await anext(first)
+            with self.assertRaises(hardtack.Refused):
+                await board.spoil()
+            self.assertEqual((await anext(second), len(starts)), (0, 2))
+
     async def test_other_failures_replace_the_object(self):
         for steps in "add, refuse", "note, refuse", "fail", "gather":
             with self.subTest(steps):
                 self.assertEqual(await self.hooks_after(steps), ["start", "stop with 1", "start"])
 
-    async def test_a_cancellation_replaces_the_object(self):
+    async def test_a_cancellation_after_a_change_replaces_the_object(self):
         cart, hooks = await self.cart()
         caller = asyncio.create_task(cart.work("add, wait"))
         await until(lambda: "wait" in hooks)
