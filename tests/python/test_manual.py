@@ -18,7 +18,7 @@ PROGRAMS = dict(re.findall(r"```python\n# (\w+\.py)\n(.*?)```", PAGE, re.DOTALL)
 
 NOTES = """
 syntax = "proto3";
-message Note { string text = 1; }
+message Note { string text = 1; string name = 2; }
 service Notes { rpc Read(Note) returns (Note); rpc Spoil(Note) returns (Note); rpc Plan(Note) returns (Note); }
 """
 NULS = """
@@ -56,6 +56,26 @@ async def main():
         print((await pad.Read(Note(text="whole"))).text)
 
 asyncio.run(main())
+"""
+NAMED_POST = """
+import hardtack
+from notes_pb2 import DESCRIPTOR, Note
+
+NOTES = DESCRIPTOR.services_by_name["Notes"]
+
+class Pad(hardtack.Entity, service=NOTES):
+    def read(self, request):
+        return request
+
+    spoil = read
+
+    def plan(self, request):
+        self.post(self.read, request, name="reminder", after=3600)
+        return request
+
+with hardtack.blocking.Node(cookie_file="cookie", entities_alone=True, threads=1) as node:
+    node.host(Pad)
+    print(node.actor("pad/one", service=NOTES, timeout=60).Plan(Note(name="planned")).name)
 """
 
 
@@ -183,6 +203,11 @@ class Manual(Case):
         (self.work / "notes.proto").write_text(NOTES)
         python = await self.python_with_protobuf("notes.proto")
         self.assertIn("whole", (await self.python("-c", NULS, python=python)).splitlines())
+
+    async def test_a_post_may_have_a_name_although_its_request_has_one(self):
+        (self.work / "notes.proto").write_text(NOTES)
+        python = await self.python_with_protobuf("notes.proto")
+        self.assertIn("planned", (await self.python("-c", NAMED_POST, python=python)).splitlines())
 
     async def test_protobufs_classes(self):
         python = await self.python_with_protobuf(f"-I{ROOT}/examples/calculator", "calculator.proto")
