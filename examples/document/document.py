@@ -112,7 +112,7 @@ class Document(hardtack.Entity):
         return any(key == self._key(update, part - 1) and stored.more for key, stored in last)
 
     async def _load(self) -> None:
-        """Rebuilds _doc from the rows if its edit count differs from the stored one, as it does after waking or after a rollback."""
+        """Rebuilds _doc from the rows if its edit count differs from the stored one, as it does in a new object or after a bad update."""
         # Other handlers can run while a stream is reading rows, so we need a lock to keep them from changing those rows.
         async with self._loading:
             if self._edits != self.edits:

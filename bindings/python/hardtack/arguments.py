@@ -43,7 +43,8 @@ def warn_of_newer_fields(declared: type) -> None:
     """
     warn_once(
         f"Stored values of {declared.__qualname__} have fields that this code does not know, and a value is now being stored "
-        "without them.  dataclasses.replace() drops such fields.  If newer code needs them, assign to the attributes instead."
+        "without them.  dataclasses.replace() drops such fields, as does copying a dataclass with slots.  If newer code needs them, "
+        "assign to the attributes instead."
     )
 
 
