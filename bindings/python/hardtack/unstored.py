@@ -122,7 +122,7 @@ class _Shared:
         found = {name: value for base in reversed(cls.__mro__[:-1]) for name, value in vars(base).copy().items() if name[:1] != "_"}
         stored = shape_of(cls).stored_names
         # The instance attributes that need no check: stored ones, cached properties, and the private ones that own() has seen.
-        self._exempt = stored | {name for name, value in found.items() if _is_descriptor(value)}
+        self.exempt = stored | {name for name, value in found.items() if _is_descriptor(value)}
         self.marks = {
             name: _mark(value)
             for name, value in found.items()
@@ -130,23 +130,32 @@ class _Shared:
         }
         # The containers whose items may be replaced without making this record outdated. Each call must copy them again.
         self.filled = [name for name, mark in self.marks.items() if 0 < mark.length <= VALUES_MAX and name not in stored]
-        self._values = [mark.value for mark in self.marks.values()]
-        self._owners, self._absent = itertools.repeat(cls), itertools.repeat(None)
-        self._sized = [*namespaces, *filter(_is_container, self._values)]
-        self._lengths = list(map(len, self._sized))
+        self._cls = cls
+        self._get_values = operator.attrgetter("__name__", *self.marks)
+        self._values = self._get_values(cls)
+        self._containers = [(name, mark.value, mark.length) for name, mark in self.marks.items() if _is_container(mark.value)]
+        self._namespaces = [(namespace, len(namespace)) for namespace in namespaces]
 
     def is_current(self) -> bool:
-        """Returns whether the class still has these values and lengths. Every call asks twice, so the loops run in C."""
-        values = map(getattr, self._owners, self.marks, self._absent)
-        return list(map(len, self._sized)) == self._lengths and all(map(operator.is_, values, self._values))
+        """Returns whether the class still has these values and lengths. Every call asks twice, so this must be fast."""
+        try:
+            if self._get_values(self._cls) != self._values:  # Tuples compare their items only if those are different objects.
+                return False
+        except Exception:  # noqa: BLE001  # an attribute has been deleted, or its new value cannot be compared
+            return False
+        for namespace, length in self._namespaces:
+            if len(namespace) != length:
+                return False
+        for name, value, length in self._containers:
+            if len(value) != length or getattr(self._cls, name) is not value:
+                return False
+        return True
 
     def own(self, entity: Entity) -> dict[str, Any]:
         """Returns the public attributes of the entity itself that are not stored."""
-        if self._exempt.issuperset(vars(entity)):
-            return {}
-        found = {name: value for name, value in vars(entity).copy().items() if name not in self._exempt}
-        if len(self._exempt) < VALUES_MAX:
-            self._exempt.update(name for name in found if name[:1] == "_")
+        found = {name: value for name, value in vars(entity).copy().items() if name not in self.exempt}
+        if len(self.exempt) < VALUES_MAX:
+            self.exempt.update(name for name in found if name[:1] == "_")
         return {name: value for name, value in found.items() if name[:1] != "_"}
 
 
@@ -193,8 +202,10 @@ class Check:
         shared: _Shared | None = entity._hardtack_shape.shared
         if shared is None or not shared.is_current():
             shared = entity._hardtack_shape.shared = _Shared(type(entity))
-        self._shared, own = shared, shared.own(entity)
-        self._own: dict[str, _Mark] | None = {name: _mark(value) for name, value in own.items()} if own else {}  # None while paused
+        self._shared = shared
+        self._own: dict[str, _Mark] | None = {}  # None while paused
+        if not shared.exempt.issuperset(entity.__dict__):
+            self._own = {name: _mark(value) for name, value in shared.own(entity).items()}
         self._copies = {name: _mark(shared.marks[name].value) for name in shared.filled} if shared.filled else None
 
     def pause(self) -> None:
@@ -204,6 +215,8 @@ class Check:
             return
         if not self._shared.is_current():
             self._check_class()
+        if self._shared.exempt.issuperset(self._entity.__dict__):
+            return
         for name, value in self._shared.own(self._entity).items():
             mark = before.get(name) or self._shared.marks.get(name) or _Mark()
             if mark.differs(value):
