@@ -321,7 +321,8 @@ static void ask(struct hts_table_question *question,
 
 static void record_reply(struct hts_table_question *question, ht_err err)
 {
-    question->silent = err == HT_ETIMEDOUT || err == HT_EOVERLOAD;
+    question->silent =
+        err == HT_ETIMEDOUT || err == HT_EOVERLOAD || err == HT_EUNKNOWN;
     count_reply(question->rivals);
 }
 
