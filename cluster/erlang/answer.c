@@ -323,8 +323,9 @@ static void answer(struct hti_link *link,
     if (err != HT_OK) {
         reply = err == HT_EINVAL
                     ? (ht_reply){.err = HT_EFAILED, .reason = IMPOSSIBLE}
-                    : (ht_reply){.err = err == HT_ETOOBIG ? err : HT_EOVERLOAD,
-                                 .reason = ""};
+                : err == HT_ETOOBIG
+                    ? (ht_reply){.err = err, .reason = ""}
+                    : (ht_reply){.err = HT_EFAILED, .reason = HTI_REPLY_LOST};
         (void)push_answer(link, origin, caller, &reply);
     }
 }

@@ -98,6 +98,39 @@ TEST(test_an_actor_that_ends_answers_by_its_down)
     hears_nothing(&e);
 }
 
+static ht_err reply_at_length(ht_actor *self, const ht_msg *msg, ht_call asked)
+{
+    static const char text[60000];
+
+    (void)msg;
+    return ht_reply_ok(self, asked, text, sizeof(text));
+}
+
+/* The reason `overload` would tell the caller that its call has not run. */
+TEST(test_a_dropped_reply_is_no_overload)
+{
+    enum { CALLS = 20 };
+    static const ht_behavior behavior = {.handle = reply_at_length};
+    const ht_actor_spec spec = {.behavior = &behavior, .name = "talker"};
+    unsigned dropped = 0;
+
+    connected((struct pipe_opts){.outbox_bytes_max = 4096});
+    CHECK_OK(ht_spawn(c->node, &spec, NULL));
+    pipe_hold(c, true);
+    for (unsigned i = 0; i < CALLS; i++) {
+        call(TERM("talker"), TERM("talk"));
+    }
+    pipe_hold(c, false);
+    while (erl_next(&e)) {
+        if (e.m.op == HTI_ERL_ALIAS_SEND && e.m.payload.len < 1000) {
+            SAME(e.m.payload, TERM("{[alias | %t], {error, {failed, %s}}}",
+                                   erl_ref(&e, 1), HTI_REPLY_LOST));
+            dropped++;
+        }
+    }
+    assert_in_range(dropped, 1, CALLS - 1);
+}
+
 static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call asked)
 {
     ht_bytes args = ht_msg_args(msg);
