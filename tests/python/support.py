@@ -3,9 +3,12 @@
 
 import asyncio
 import atexit
+import contextlib
 import functools
+import http.client
 import inspect
 import itertools
+import json
 import logging
 import os
 import pathlib
@@ -83,6 +86,17 @@ async def run(*command, stream=None, **options):
     texts["both"] = texts["stdout"] + texts["stderr"]
     print(texts["both"], end="")
     return process.returncode, texts[stream or ("stderr" if process.returncode else "stdout")]
+
+
+async def web_post(port, path, body):
+    """Posts JSON to the gateway on a local port, and returns the response's body, whatever its status."""
+
+    def post():
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
+            connection.request("POST", path, json.dumps(body))
+            return connection.getresponse().read().decode()
+
+    return await asyncio.to_thread(post)
 
 
 def _drive(function, seconds=2 * PATIENCE):

@@ -1,20 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Python classes as ordinary services: for the command line, a gateway, a caller in C and a real Erlang node."""
 
-import asyncio
 import json
 import os
 import re
 import shutil
 import sys
-import urllib.error
-import urllib.request
 from dataclasses import dataclass
 from typing import Annotated
 
 import hardtack
 from shop import Cart, Clerk
-from support import BUILD, CLI, COOKIE, HERE, PATIENCE, ROOT, Pair, address, folder, run
+from support import BUILD, CLI, COOKIE, HERE, ROOT, Pair, address, folder, run, web_post
 
 ERLANG_COOKIE = os.urandom(32).hex()
 
@@ -44,6 +41,21 @@ class Mirror(hardtack.Actor):
         return text
 
 
+class SoldOut(hardtack.Error):
+    pass
+
+
+class Stall(hardtack.Actor):
+    def buy(self) -> None:
+        raise SoldOut("no more tea")
+
+    def find(self) -> None:
+        raise hardtack.NotFound("no such order")
+
+    def blunder(self) -> None:
+        _ = hardtack.Node().name  # The package raises Closed.
+
+
 class Callers(Pair):
     @classmethod
     def server_settings(cls):
@@ -55,7 +67,7 @@ class Callers(Pair):
             "name": "shop",
             "entities_alone": True,
             "ready_fd": told,
-            "gateway": {"address": "127.0.0.1", "port": "any", "public": ["cart/*", "clerk"]},
+            "gateway": {"address": "127.0.0.1", "port": "any", "public": ["cart/*", "clerk", "stall"]},
             "erlang": {"address": "127.0.0.1", "port": "any", "no_epmd": True, "cookie_file": cookie},
         }
 
@@ -63,6 +75,7 @@ class Callers(Pair):
     async def prepare(cls):
         cls.server.host(Cart)
         cls.server.spawn(Clerk(), name="clerk")
+        cls.server.spawn(Stall(), name="stall")
         cls.server.spawn(Mirror(), name="mirror")
         await cls.server.ready()
         cls.gateway = int(re.search(rb"gateway=(\d+)", os.read(cls.ready, 1000))[1])
@@ -86,19 +99,17 @@ class Callers(Pair):
         self.assertNotIn("tea", output)
 
     async def test_a_gateway(self):
-        def post(path, body):
-            request = urllib.request.Request(f"http://127.0.0.1:{self.gateway}{path}", json.dumps(body).encode())
-            try:
-                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as r:
-                    return r.read().decode()
-            except urllib.error.HTTPError as error:
-                with error:
-                    return error.read().decode()
-
-        self.assertIn('"rum"', await asyncio.to_thread(post, "/call/cart/g/AddItem", {"name": "rum"}))
-        failure = await asyncio.to_thread(post, "/call/cart/g/AddItem", {"name": "rum", "count": 5})
+        self.assertIn('"rum"', await web_post(self.gateway, "/call/cart/g/AddItem", {"name": "rum"}))
+        failure = await web_post(self.gateway, "/call/cart/g/AddItem", {"name": "rum", "count": 5})
         self.assertIn("an internal error", failure)
         self.assertNotIn("the cart is full", failure)
+
+    async def test_a_web_client_reads_the_errors_that_the_program_raises(self):
+        for method, text in ("Buy", "no more tea"), ("Find", "no such order"), ("Blunder", "an internal error"):
+            self.assertIn(text, await web_post(self.gateway, f"/call/stall/{method}", {}))
+        with self.assertRaises(hardtack.Failed) as raised:
+            await self.client.actor("stall").Find()
+        self.assertNotIsInstance(raised.exception, hardtack.Refused)
 
     async def test_lists_and_maps_are_the_same_in_every_form(self):
         tags = [{"key": "to", "value": "a"}, {"key": "to", "value": "b"}]
