@@ -13,6 +13,8 @@ static char answer[4096];
 /* The error with which the method Refuse replies. */
 static _Atomic ht_err refusal_code;
 static const char *_Atomic refusal;
+/* The pid of the client that last called the method Greet. */
+static _Atomic uint64_t greeted;
 
 static int setup(void **state)
 {
@@ -69,6 +71,10 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     if (strcmp(method, "Refuse") == 0) {
         return ht_reply_error(self, call, refusal_code, refusal);
     }
+    if (strcmp(method, "Greet") == 0) {
+        greeted = ht_msg_from(msg).pid;
+        return ht_reply_ok(self, call, NULL, 0);
+    }
     if (strcmp(method, "Verbatim") == 0) {
         return ht_actor_fail_verbatim(self, "sold out");
     }
@@ -118,6 +124,37 @@ TEST(test_neither_a_websocket_call_nor_a_stream_gets_that_reason)
         expect_hidden(answer);
         web_close(&w);
     }
+}
+
+/* Ends the actor of a new WebSocket client with `text`, and stores the reason
+ * of the close frame in `answer`. */
+static void end_client(const char *text)
+{
+    static struct web_frame frame;
+    struct web w;
+    ht_ref client;
+
+    web_socket(&w, gate.port);
+    web_text(&w, "{\"to\":\"clerk\",\"method\":\"Greet\",\"payload\":\"\","
+                 "\"msg_id\":\"call\"}");
+    web_next(&w, &frame);
+    client = (ht_ref){ht_whereis(gate.node, "clerk").node, greeted};
+    CHECK_OK(ht_stop(gate.node, client, text));
+    web_next(&w, &frame);
+    assert_int_equal(frame.op, OP_CLOSE);
+    assert_true(frame.len >= 2);
+    snprintf(answer, sizeof(answer), "%.*s", (int)frame.len - 2,
+             frame.data + 2);
+    web_close(&w);
+}
+
+TEST(test_a_close_frame_has_a_deliberate_reason_but_no_crash)
+{
+    spawn_clerk();
+    end_client("closed for lunch");
+    assert_string_equal(answer, "closed for lunch");
+    end_client(HT_FAILURE_MARK SECRET);
+    expect_hidden(answer);
 }
 
 TEST(test_a_binding_can_end_an_actor_with_words_for_the_client)

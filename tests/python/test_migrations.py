@@ -4,11 +4,12 @@
 import asyncio
 import json
 import os
+import re
 import textwrap
 from subprocess import PIPE
 
 import hardtack
-from support import CLI, PATIENCE, Case, until
+from support import CLI, PATIENCE, Case, until, web_post
 from test_scripts import Parent
 
 PROGRAM = """
@@ -213,6 +214,24 @@ class Migrations(Case):
         await self.do(2, "self.cents = 2")
         await self.upgrade(True, "", body, version=2)
         await self.shows(1, "id", text, succeeds=False)
+
+    async def test_a_web_client_does_not_get_the_exception_of_a_migration(self):
+        await self.begin("cents: int = 0")
+        await self.do(1, "self.cents = 1")
+        await self.do(2, "self.cents = 2")
+        body = "@hardtack.migration(to=2)\ndef f(self, cents: int):\n  if cents == 1: raise KeyError('swordfish')"
+        await self.upgrade(True, "", body, version=2)
+        await self.shows(1, "id", "swordfish", succeeds=False)
+
+        ready, told = os.pipe()
+        self.addCleanup(os.close, ready)
+        gateway = {"address": "127.0.0.1", "port": "any", "public": ["order/*"]}
+        node = await self.node(peers=[self.parent.address], entities={}, gateway=gateway, ready_fd=told)
+        await node.ready()
+        port = int(re.search(rb"gateway=(\d+)", os.read(ready, 1000))[1])
+        failure = await web_post(port, "/call/order/1/Show", {"name": "id"})
+        self.assertIn("an internal error", failure)
+        self.assertNotIn("swordfish", failure)
 
     async def test_a_check_gives_all_verdicts_and_changes_nothing(self):
         body = "a: int = 0\nb: int = 0\nold: int = 0"
