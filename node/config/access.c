@@ -3,6 +3,7 @@
  * These consist of roles, which are named classes of peers with their own
  * shared secrets, and rules, which say what a peer may access.  See
  * base/access/policy.h for the meaning of the rules. */
+#include <hardtack/layer.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -137,23 +138,56 @@ static ht_err check_rule(const struct hti_settings *settings,
     return HT_OK;
 }
 
+static bool grants_users_to_peer(const ht_rule *rule)
+{
+    return rule->peer != NULL && strcmp(rule->target, HTI_SEND_USERS) == 0;
+}
+
+/* Returns whether a rule lets some of the peers in `pattern` name users. */
+static bool has_peers_with_users(const ht_access *from, const char *pattern)
+{
+    for (size_t i = 0; i < from->rules_count; i++) {
+        if (grants_users_to_peer(&from->rules[i]) &&
+            hti_name_matches(pattern, from->rules[i].peer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Rejects rules that do not say whether their nodes may name users.  Neither
  * default is safe: one lets a device act as any user, and the other drops the
- * casts of a gateway's users after the gateway has accepted them. */
-static ht_err check_users(const struct hti_policy *policy, const ht_rule *rule)
+ * casts of a gateway's users after the gateway has accepted them.
+ *
+ * A pattern that covers both gateways and devices cannot say so itself, because
+ * its denial would override the gateways' right.  The rule for the gateways
+ * decides instead, and the other peers do not get the right. */
+static ht_err check_users(const struct hti_policy *policy,
+                          const ht_access *from,
+                          const ht_rule *rule)
 {
     const struct hti_principal who = {
         .kind = rule->role != NULL ? HTI_ROLE : HTI_CERTIFIED,
         .name = rule->role != NULL ? rule->role : rule->peer};
 
-    return (rule->role != NULL && is_built_in(rule->role)) ||
-                   hti_policy_decides_users(policy, &who)
-               ? HT_OK
-               : hti_start_fail(HT_ECONFIG,
-                                "the rules for %s need the target `send "
-                                "hardtack.users` if those nodes run a gateway "
-                                "or host entities, and otherwise `deny user`",
-                                who.name);
+    if (grants_users_to_peer(rule) &&
+        (hti_policy_restriction(policy, &who) & HT_RESTRICT_USER) != 0) {
+        return hti_start_fail(HT_ECONFIG,
+                              "`" HTI_SEND_USERS
+                              "` for %s has no effect; remove `" HTI_DENY_USER
+                              "` from the rules that cover those nodes",
+                              who.name);
+    }
+    if (hti_policy_decides_users(policy, &who) ||
+        (rule->role != NULL ? is_built_in(rule->role)
+                            : has_peers_with_users(from, rule->peer))) {
+        return HT_OK;
+    }
+    return hti_start_fail(HT_ECONFIG,
+                          "the rules for %s need the target `send "
+                          "hardtack.users` if those nodes run a gateway "
+                          "or host entities, and otherwise `deny user`",
+                          who.name);
 }
 
 /* Validates the rules and compiles them into access->policy. */
@@ -178,7 +212,7 @@ static ht_err add_rules(const struct hti_settings *settings,
         err = err == HT_OK ? err : hti_start_fail(err, "%s", why);
     }
     for (size_t i = 0; i < from->rules_count && err == HT_OK; i++) {
-        err = check_users(access->policy, &from->rules[i]);
+        err = check_users(access->policy, from, &from->rules[i]);
     }
     free(rules);
     return err;

@@ -386,6 +386,49 @@ TEST(test_a_peer_has_the_rights_of_its_pattern)
     ca_fini(&ca);
 }
 
+TEST(test_a_rule_for_all_peers_leaves_the_gateways_their_users)
+{
+    const ht_rule list[] = {
+        {.peer = "*", .target = "echo"},
+        {.peer = "web*@*", .target = "send hardtack.users"},
+        {.peer = "*", .target = "deny user"},
+    };
+    ht_config config = node_config("hub", HT_ENCRYPT_TLS, &log_);
+    ht_node *hub, *peer;
+    struct cert_files files;
+    struct echo echo = {0};
+    char address[64];
+    struct ca ca;
+
+    ca_init(&ca, "ca");
+    files = make_files(dir, "n", &ca,
+                       "URI:hardtack:hub@localhost,URI:hardtack:web@localhost,"
+                       "URI:hardtack:lamp@localhost",
+                       10);
+    use_files(&config, &files);
+    config.access = (ht_access){.rules = list, .rules_count = 1};
+    CHECK_ERR(ht_node_start(&config, &hub), HT_ECONFIG);
+    CHECK(strstr(ht_start_error(), "the rules for * need") != NULL);
+    config.access.rules_count = 3;
+    CHECK_ERR(ht_node_start(&config, &hub), HT_ECONFIG);
+    CHECK(strstr(ht_start_error(), "for web*@* has no effect") != NULL);
+    config.access.rules_count = 2;
+    hub = node_start(&config);
+    echo_spawn(hub, &echo);
+    config.access = (ht_access){0};
+    for (size_t i = 0; i < 2; i++) {
+        config.name = i == 0 ? "web" : "lamp";
+        peer = node_start(&config);
+        CHECK_OK(ht_connect_wait(peer, node_address(hub, address), NULL));
+        CHECK_OK(call_echo(peer));
+        CHECK_ERR(call_for_ann(peer), i == 0 ? HT_OK : HT_EDENIED);
+        ht_node_free(peer);
+    }
+    ht_node_free(hub);
+    remove_files(&files);
+    ca_fini(&ca);
+}
+
 /* The two have no bits, and exchange their rights. */
 TEST(test_new_rules_hold_for_all_roles)
 {
