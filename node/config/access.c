@@ -285,6 +285,31 @@ static ht_err check_role_names(const ht_access *access, const ht_config *config)
     return HT_OK;
 }
 
+static bool has_names(const ht_config *config, const char *role)
+{
+    for (size_t i = 0; i < config->role_names_count; i++) {
+        if (strcmp(config->role_names[i].role, role) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+ht_err hti_check_roles_have_names(const ht_config *config)
+{
+    for (size_t i = 0; i < config->access.roles_count; i++) {
+        const char *role = config->access.roles[i].name;
+
+        if (!has_names(config, role)) {
+            return hti_start_fail(HT_ECONFIG,
+                                  "role %s needs an entry in role_names; the "
+                                  "pattern * allows any name",
+                                  role);
+        }
+    }
+    return HT_OK;
+}
+
 ht_err hti_settings_check_roles(const struct hti_settings *s,
                                 const ht_config *config)
 {

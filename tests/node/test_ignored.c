@@ -35,6 +35,7 @@ static struct log lines = LOG_INIT;
 static struct cert_files files;
 static char *dir, *role_file, nobody[256];
 static ht_role role;
+static const ht_role_name any_name = {"edge", "*"};
 static ht_listener_config listener;
 static ht_config config;
 static ht_node *node;
@@ -422,12 +423,16 @@ IGNORED(rules, "rules_count is 0")
 IGNORED(roles, "roles_count is 0")
 {
     config.access = (ht_access){.roles = &role, .roles_count = !wrong};
+    config.role_names = wrong ? NULL : &any_name;
+    config.role_names_count = !wrong;
     start();
 }
 
 IGNORED(role_times, "role_times_count is 0")
 {
     config.access = (ht_access){.roles = &role, .roles_count = 1};
+    config.role_names = &any_name;
+    config.role_names_count = 1;
     config.role_times = &(ht_role_times){.role = role.name};
     config.role_times_count = !wrong;
     start();

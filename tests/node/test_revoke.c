@@ -446,6 +446,7 @@ static void start_with_roles(struct ca *by, struct member *files[2])
 {
     static const ht_rule rules[] = {{"edge", .target = "echo"},
                                     {"edge", .target = "deny user"}};
+    static const ht_role_name any_name[] = {{"edge", "*"}, {"guest", "*"}};
     static ht_role roles[2];
 
     prepare(by);
@@ -455,6 +456,8 @@ static void start_with_roles(struct ca *by, struct member *files[2])
         write_file(files[i]->cookie, i == 0 ? OTHER_COOKIE : NEW_COOKIE, 0600);
     }
     hub->config.access = (ht_access){roles, 2, rules, 2};
+    hub->config.role_names = any_name;
+    hub->config.role_names_count = 2;
     start(hub);
 }
 

@@ -17,6 +17,7 @@
 static struct log log_ = LOG_INIT;
 static char names[ROLES][8];
 static ht_role roles[ROLES];
+static ht_role_name any_name[ROLES];
 static ht_rule rules[2 * ROLES]; /* two for each role */
 static char *dir;
 
@@ -29,6 +30,7 @@ static int write_roles(void **state)
     for (size_t i = 0; i < ROLES; i++) {
         snprintf(names[i], sizeof names[i], "r%04zu", i);
         roles[i] = (ht_role){names[i], temp_path(dir, names[i])};
+        any_name[i] = (ht_role_name){names[i], "*"};
         rules[2 * i] =
             (ht_rule){names[i], .target = i % 2 == 0 ? "echo" : "other"};
         rules[2 * i + 1] = (ht_rule){names[i], .target = "deny user"};
@@ -56,6 +58,8 @@ static ht_config hub_config(ht_encryption encryption, size_t count)
 
     config.weak_cookie = true;
     config.access = (ht_access){roles, count, rules, 2 * count};
+    config.role_names = any_name;
+    config.role_names_count = count;
     return config;
 }
 
@@ -131,12 +135,16 @@ static ht_node *pose(ht_node *hub, size_t role, const char *name)
 
 TEST(test_a_role_takes_neither_the_link_of_another_nor_any_name)
 {
+    const ht_role_name patterns[] = {{names[0], "lock*@*"}, {names[1], "*"}};
     ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
     ht_node *hub, *lock, *successor;
     struct echo echo = {0};
 
-    config.role_names = &(ht_role_name){names[0], "lock*@*"};
+    config.role_names = patterns;
     config.role_names_count = 1;
+    CHECK_ERR(ht_node_start(&config, &hub), HT_ECONFIG);
+    CHECK(strstr(ht_start_error(), "role r0001 needs") != NULL);
+    config.role_names_count = 2;
     hub = node_start(&config);
     echo_spawn(hub, &echo);
     CHECK(pose(hub, 0, "store") == NULL);
