@@ -77,6 +77,15 @@ class Reads(Case):
         shelf = await self.start()
         self.assertEqual(await shelf.count("a/", after="1089"), 1100)
 
+    async def test_an_empty_lower_bound_gets_no_warning(self):
+        shelf = await self.start()
+        with self.assertLogs("hardtack", "WARNING") as logs:
+            await shelf.count("a/", after="")
+            # The node warns once for each type, so this mistake would go unreported after a false warning.
+            await self.host.entity(Shelf, "b", timeout=PATIENCE).count("a/", after="0")
+            (line,) = await until(lambda: [line for line in logs.output if "lacks the prefix" in line])
+        self.assertIn("shelf/b", line)
+
     async def test_whole_keys_and_open_bounds(self):
         shelf = await self.start()
         self.assertEqual(await shelf.count("a/", after="a/1089"), 10)
