@@ -2,6 +2,7 @@
 """What an entity has changed is stored, or the call fails.  Deep changes, and those outside any call, are logged."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import dataclasses
 import functools
@@ -70,7 +71,11 @@ class EveryCall(Case):
         for is_sampled in True, False:
             node, self.cls = await self.node(entities_alone=True), cart_class()
             node.host(self.cls)
-            with mock.patch.object(unstored, "is_sampled", return_value=is_sampled):
+            # Earlier tests may have left threads behind, which would keep changes to the class from being undone.
+            with (
+                mock.patch.object(unstored, "is_sampled", return_value=is_sampled),
+                mock.patch.object(unstored, "_has_other_threads", return_value=False),
+            ):
                 yield node.entity(self.cls, "a", timeout=PATIENCE)
 
     async def test_a_change_of_a_value_or_a_length_fails_and_so_does_its_retry(self):
@@ -141,6 +146,13 @@ class EveryCall(Case):
                 await cart.work("self.counts['rum'][0] += 1; self.prices['rum'] += 1; self.address.town = 'Hull'")
         for name in "counts", "prices", "address.town":
             self.assertIn(f"Cart.{name} is changed during a call", str(logged.output))
+
+    async def test_another_thread_never_loses_its_change(self):
+        node, cls = await self.node(entities_alone=True), cart_class()
+        node.host(cls)
+        with concurrent.futures.ThreadPoolExecutor(1) as cls._pool, self.assertRaisesRegex(hardtack.Failed, "another thread"):
+            await node.entity(cls, "a", timeout=PATIENCE).work("Cart._pool.submit(setattr, Cart, 'visits', 7).result()")
+        self.assertEqual(cls.visits, 7)
 
     def test_a_handler_in_a_thread_is_checked_only_while_it_runs(self):
         cls, submit = cart_class(), hardtack.runner._in_thread

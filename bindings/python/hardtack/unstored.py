@@ -12,6 +12,7 @@ import decimal
 import enum
 import itertools
 import operator
+import threading
 import types
 import uuid
 from collections.abc import Generator, Iterator
@@ -171,6 +172,10 @@ def _undo(cls: type, name: str, mark: _Mark | None) -> None:
         (mark.value.update if isinstance(mark.value, dict | set) else mark.value.extend)(mark.copy)
 
 
+def _has_other_threads() -> bool:
+    return sum(thread.name != "hardtack-log" for thread in threading.enumerate()) > 1
+
+
 def _describe(cls: type[Entity], name: str, *, is_shared: bool, by: str = "by a handler") -> str:
     cure = "To store it, annotate it in the body of its class."
     if not is_shared:
@@ -179,17 +184,18 @@ def _describe(cls: type[Entity], name: str, *, is_shared: bool, by: str = "by a 
         cure = f"Change self.{name} instead of the class."
     else:
         cure += "  To share it between all entities, annotate it as a ClassVar."
+    if _has_other_threads():
+        cure += "  The same applies if another thread has changed it while the handler ran."
     return f"{cls.__qualname__}.{name} is changed {by}, but is not stored.  {cure}"
 
 
 class Check:
     """Finds the unstored changes of one call. It is paused while the handler waits, so that other code cannot fail the call."""
 
-    __slots__ = ("_copies", "_entity", "_is_finished", "_may_undo", "_mistake", "_own", "_sample", "_shared", "_touched")
+    __slots__ = ("_copies", "_entity", "_is_finished", "_mistake", "_own", "_sample", "_shared", "_touched")
 
-    def __init__(self, entity: Entity, is_sampled: bool, may_undo: bool) -> None:
-        """`may_undo` is False if other threads run alongside the handler, because a change to the class might then be theirs."""
-        self._entity, self._may_undo, self._mistake, self._is_finished = entity, may_undo, "", False
+    def __init__(self, entity: Entity, is_sampled: bool) -> None:
+        self._entity, self._mistake, self._is_finished = entity, "", False
         self._touched: dict[str, _Mark] = {}  # the entity's attributes that the handler has changed, as they were before
         self.resume()
         self._sample = self._take_sample() if is_sampled else None
@@ -227,7 +233,7 @@ class Check:
         for name, now in _Shared(cls).marks.items():
             if before.get(name, _Mark()).differs(now.value):
                 self._mistake = self._mistake or _describe(cls, name, is_shared=True)
-                if self._may_undo:
+                if not _has_other_threads():  # The change might be theirs, and they must not lose it.
                     _undo(cls, name, before.get(name))
 
     @types.coroutine
