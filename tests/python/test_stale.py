@@ -5,6 +5,7 @@ import asyncio
 import contextlib
 import dataclasses
 import logging
+import types
 from collections.abc import AsyncIterator
 from unittest import mock
 
@@ -67,6 +68,8 @@ class Rollbacks(Case):
                     await self.node.entity(Cart, "b", timeout=PATIENCE).work("refuse")
                 if "gather" in steps:
                     await asyncio.gather(self._refuse())
+                if "limit" in steps:
+                    await asyncio.wait_for(asyncio.gather(self._refuse()), PATIENCE)
                 if "refuse" in steps:
                     await self._refuse()
                 if "fail" in steps:
@@ -130,6 +133,66 @@ class Rollbacks(Case):
                 with self.assertRaises(hardtack.Refused):
                     await game.refuse(is_deep)
                 self.assertEqual(await game.move(), [])
+
+    async def test_a_refusal_separates_shared_lists_and_keeps_the_memory_unless_it_is_an_index(self):
+        class Game(hardtack.Entity):
+            rounds: dict[str, list[str]] = {"now": [], "last": []}  # noqa: RUF012
+
+            def on_start(self):
+                self._refusals, self._lock, self._peer = 0, asyncio.Lock(), self.node.entity(Game, "b")
+
+            def refuse(self, shares: bool) -> None:
+                self._refusals += 1
+                if shares:
+                    self.rounds["last"] = self.rounds["now"]
+                raise hardtack.Refused
+
+            def move(self) -> list[int]:
+                self._moves().append("e4")
+                return [len(self.rounds["now"]), len(self.rounds["last"]), self._refusals]
+
+            def _moves(self):
+                return self.rounds["now"]
+
+        class IndexedGame(Game):
+            def on_start(self):
+                self._refusals, self._index = 0, types.SimpleNamespace(moves=self.rounds["now"])
+
+            def _moves(self):
+                return self._index.moves
+
+        for cls, shares, refusals in (Game, True, 1), (IndexedGame, False, 1), (IndexedGame, True, 0):
+            with self.subTest(cls=cls.__name__, shares=shares):
+                game = await self.entity(cls)
+                with self.assertRaises(hardtack.Refused):
+                    await game.refuse(shares)
+                self.assertEqual(await game.move(), [1, 0, refusals])
+
+    async def test_an_error_that_was_made_earlier_keeps_the_object(self):
+        full = hardtack.Refused("the match is full")
+
+        class Match(hardtack.Entity):
+            _tries = 0
+
+            async def enter(self) -> int:
+                self._tries += 1
+                await asyncio.sleep(0)
+                if self._tries < 3:
+                    raise full
+                return self._tries
+
+        match = await self.entity(Match)
+        for _ in range(2):
+            with self.assertRaises(hardtack.Refused):
+                await match.enter()
+        self.assertEqual(await match.enter(), 3)
+
+    def test_an_error_that_is_an_os_error_keeps_its_own_constructor(self):
+        class SlowSupplier(hardtack.Timeout):
+            def __init__(self, supplier, *, seconds):
+                super().__init__(f"{supplier} took {seconds} s")
+
+        self.assertEqual(str(SlowSupplier("the mill", seconds=3)), "the mill took 3 s")
 
     async def test_the_old_object_stops_before_the_new_one_starts_and_cannot_read_rows(self):
         events, objects, may_stop = [], [], asyncio.Event()
@@ -198,7 +261,7 @@ class Rollbacks(Case):
             self.assertEqual((await anext(second), len(starts)), (0, 2))
 
     async def test_other_failures_replace_the_object(self):
-        for steps in "add, refuse", "note, refuse", "fail", "gather":
+        for steps in "add, refuse", "note, refuse", "fail", "gather", "limit":
             with self.subTest(steps):
                 self.assertEqual(await self.hooks_after(steps), ["start", "stop with 1", "start"])
 
