@@ -522,6 +522,36 @@ TEST(test_a_join_waits_for_a_running_handler)
     assert_int_equal(count_of(stayer, A), 1);
 }
 
+/* Each attempt ends the streams of the shard's other entities. */
+TEST(test_a_postponed_move_is_tried_ever_more_seldom)
+{
+    const struct world_call *slow;
+    const struct hte_shard *shard;
+    unsigned joiner, stayer, attempts = 0;
+
+    start(2);
+    world_run(5000);
+    joiner = world_owner(A);
+    stayer = !joiner;
+    sim_crash(world.sim, joiner);
+    CHECK_OK(CALL(stayer, READ, A, .timeout_ms = 30000));
+    shard = hte_type_find(world.nodes[stayer].manager, "diary")
+                ->shards[hte_shard_number(hte_id_of(A), world.type.shards)];
+    slow = BEGIN(stayer, DEED(.entry = 1, .wait_ms = 301000), A,
+                 .timeout_ms = 400000);
+    world_restart(joiner);
+    for (unsigned second = 0; second < 300; second++) {
+        bool was_open = shard->state == HTE_OPEN;
+
+        world_run(1000);
+        attempts += was_open && shard->state == HTE_CLOSING;
+    }
+    assert_int_equal(attempts, 3);
+    CHECK_OK(end_of(slow));
+    world_run(2000);
+    assert_int_equal(world_owner(A), joiner);
+}
+
 TEST(test_a_move_by_hand_ends_a_call_that_hangs)
 {
     const struct world_call *slow;
