@@ -425,6 +425,19 @@ TEST(test_a_view_stops_neither_a_rollback_nor_an_accepted_change)
     assert_null(refusal_of(table("r", ROWS(zigzag))));
 }
 
+TEST(test_a_view_stops_no_change_that_it_still_reads)
+{
+    start_with_views(table("r", ROWS(wide_visit)));
+    assert_null(refusal_of(table("r", ROWS(urgent_visit)))); /* narrower */
+    assert_null(refusal_of(table("r", ROWS(visit)))); /* fewer enum values */
+}
+
+TEST(test_a_view_lets_a_list_become_a_map)
+{
+    start_with_views(table("r", ROWS(pairs)));
+    assert_null(refusal_of(table("r", ROWS(map))));
+}
+
 /* ---- the note about views ----------------------------------------------- */
 
 static bool alters(row_type was, row_type next)

@@ -35,6 +35,19 @@ static bool is_suspect(const struct hte_compat_check *review, const char *table)
     return false;
 }
 
+static bool breaks_view(const struct hte_compat_check *review,
+                        const char *table)
+{
+    for (size_t i = 0; i < review->suspects_count; i++) {
+        const struct hte_change change = change_of(review, i);
+
+        if (hte_change_breaks_view(&change, table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_prefix(struct hte_compat_check *review, const char *table)
 {
     char prefix[HT_ENTITY_KEY_MAX + 1];
@@ -51,11 +64,13 @@ void hte_row_search_begin(struct hte_compat_check *review)
     const Hardtack__Admin__MessageType *now =
         hte_schema_message(review->now, HTE_TABLES);
 
-    /* A view of a suspect table would misread the new code's rows, even if no
-     * stored row is affected.  It may date from any of the earlier schemas. */
+    /* A view can misread the new code's rows even if no stored row is
+     * affected.  It may date from any of the earlier schemas. */
     for (size_t i = 0; next != NULL && i < next->n_fields; i++) {
         if (is_suspect(review, next->fields[i]->name)) {
             add_prefix(review, next->fields[i]->name);
+        }
+        if (breaks_view(review, next->fields[i]->name)) {
             add_text(&review->search.views, next->fields[i]->name);
         }
     }

@@ -17,6 +17,9 @@ struct listing {
     void *arg;
     /* The name of the method whose request is being compared, or NULL. */
     const char *method;
+    /* Leave out the changes that only restrict a field's values.  An SQL view
+     * of the old schema can still read whatever the new code writes. */
+    bool for_view;
     /* The message types already compared, as triples from `was`, `now` and
      * `next`.  They are remembered because a message type may contain
      * itself. */
@@ -75,7 +78,7 @@ static void list_values(const struct listing *l,
         enum hte_fate fate = hte_enum_fate(&enums, value->number);
         const char *name = hte_enum_name(enums.next, value->number);
 
-        if (fate == HTE_REMOVED) {
+        if (fate == HTE_REMOVED && !l->for_view) {
             report(l, HTE_MISREAD, "the value %s of %s%s was removed",
                    value->name, v->path, was->name);
         } else if (fate == HTE_RENAMED) {
@@ -117,6 +120,9 @@ static void list_traits(const struct listing *l,
     } else if (differ && !was->required) {
         report(l, HTE_WARNED, "the default of %s%s has changed", v->path,
                was->name);
+    }
+    if (l->for_view) {
+        return;
     }
     if (hte_newly_is_set(v, was)) {
         report(l, HTE_MISREAD, "the list %s%s has become a set", v->path,
@@ -183,6 +189,10 @@ list_field(const struct listing *l, const struct hte_views *v, const Field *was)
         report(l, HTE_MISREAD, "the field %s%s has moved from number %u to %u",
                v->path, was->name, was->number, other->number);
         return;
+    }
+    if (l->for_view && verdict == HTE_WARNED &&
+        hte_judge_types(next, was) == HTE_SILENT) {
+        verdict = HTE_SILENT;
     }
     if (verdict != HTE_SILENT) {
         hte_views_format_types(v, was, types);
@@ -312,6 +322,17 @@ bool hte_change_misreads_table(const struct hte_change *change,
 
     list_table(&(struct listing){.fn = note_misread, .arg = &misreads}, change,
                table);
+    return misreads;
+}
+
+bool hte_change_breaks_view(const struct hte_change *change, const char *table)
+{
+    bool misreads = false;
+
+    list_table(&(struct listing){.fn = note_misread,
+                                 .arg = &misreads,
+                                 .for_view = true},
+               change, table);
     return misreads;
 }
 

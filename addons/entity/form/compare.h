@@ -42,6 +42,9 @@ void hte_change_list(const struct hte_change *change,
  * stored in a post. */
 bool hte_change_misreads_posts(const struct hte_change *change);
 bool hte_schema_has_table(const struct hte_schema *form, const char *name);
+/* Returns whether an SQL view that was made for the old schema could misread a
+ * row that the new code writes to this table. */
+bool hte_change_breaks_view(const struct hte_change *change, const char *table);
 /* Returns whether the new schema could misread a row of this table. */
 bool hte_change_misreads_table(const struct hte_change *change,
                                const char *table);
