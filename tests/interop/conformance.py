@@ -463,14 +463,19 @@ def bad_messages(cluster, kind):
 
 
 def lenient_values(cluster, kind):
-    """Values that are longer than their type, odd booleans, tails of vectors, fields of messages from the future."""
+    """Both accept odd booleans and unknown fields.  ractor also cuts a number or vector that is too long, which Hardtack refuses."""
     peer, pid = node(cluster, kind)
     link = dial(peer)
     minus_zero = blob(1, b"")[:0] + varint(1 << 3 | 1) + struct.pack("<d", -0.0)
+    too_long = (("U8", b"\x07\x08", "7"), ("U32", b"\0\0\0\x05tail", "5"), ("Bool", b"\x01\x00", "true"),
+                ("VecU16", b"\0\x01\0\x02\0", "1,2"), ("VecChar", b"\0\0\0\x41\0", "41"))
+    if kind == "c":
+        link.send(*(wire.cast(pid, variant, wire.block(value)) for variant, value, _ in too_long))
+        answers(link, pid)
+        check("a value that is too long was delivered", not peer.seen(ev="cast"))
     for variant, value, shown in (
-            ("U8", b"\x07\x08", "7"), ("U32", b"\0\0\0\x05tail", "5"), ("Bool", b"\x02", "false"), ("Bool", b"\x01\x00", "true"),
-            ("Unit", b"whatever", "-"), ("VecU16", b"\0\x01\0\x02\0", "1,2"), ("VecBool", b"\x01\x02\x00", "true,false,false"),
-            ("VecChar", b"\0\0\0\x41\0", "41"),
+            *(too_long if kind != "c" else ()),
+            ("Bool", b"\x02", "false"), ("Unit", b"whatever", "-"), ("VecBool", b"\x01\x02\x00", "true,false,false"),
             ("Operands", b"\x00", "0000000000000000:0000000000000000"),
             ("Operands", varint(len(minus_zero)) + minus_zero, "8000000000000000:0000000000000000"),
             ("Operands", varint(2) + b"\x18\x05" + b"ignored", "0000000000000000:0000000000000000")):
