@@ -24,6 +24,7 @@ from harness.web import WebSocket
 
 UNKNOWN_FIELD = b"\xa2\x7f\x01u"
 CALLS = []
+SINGLE_VALUES = {f"google/protobuf/{name}.proto" for name in ("any", "duration", "timestamp", "wrappers")}
 
 
 def packed(message):
@@ -53,6 +54,17 @@ class Gateway:
         return socket
 
 
+def clear_replaced(into, other):
+    """Clears the fields of `into` that Hardtack replaces as a whole, and that protobuf would merge."""
+    for field, value in other.ListFields():
+        if field.message_type is None or field.label == field.LABEL_REPEATED or not into.HasField(field.name):
+            continue
+        if field.message_type.file.name in SINGLE_VALUES:
+            into.ClearField(field.name)
+        else:
+            clear_replaced(getattr(into, field.name), value)
+
+
 def merging(gateway, rng, count):
     for i in range(2 * count):
         kind = Old if i % 2 else Sample
@@ -62,6 +74,7 @@ def merging(gateway, rng, count):
             other.MergeFromString(UNKNOWN_FIELD)
         answer = gateway.call("Merge", {"into": encoded(into), "from": encoded(other), "old": kind is Old})
         got = kind.FromString(base64.b64decode(answer["data"]))
+        clear_replaced(into, other)
         into.MergeFrom(other)
         same(got, into, "merged")
         same(got.SerializeToString(deterministic=True), into.SerializeToString(deterministic=True), "its bytes")
