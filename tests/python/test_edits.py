@@ -306,6 +306,13 @@ class Edits(unittest.TestCase):
         self.logs = self.enterContext(self.assertLogs("hardtack", logging.WARNING))
         self.counts = collections.Counter()
 
+    def new_node_knows(self, cls):
+        try:
+            self.new.state(cls, "a", timeout=PATIENCE)
+        except hardtack.BadArguments:
+            return False
+        return True
+
     def reads_as_before(self, cls, rows):
         try:
             return all(is_as_before(row, self.new.state(cls, id, timeout=PATIENCE)) for id, row in rows.items())
@@ -322,6 +329,7 @@ class Edits(unittest.TestCase):
         self.old.host(old.entity)
         for id, old.row in rows.items():
             self.old.entity(old.entity, id, timeout=PATIENCE).fill()
+        self.assertTrue(wait_until(lambda: self.new_node_knows(old.entity)))
         self.assertTrue(self.reads_as_before(old.entity, rows), "the class does not read its own values")
         is_same = self.reads_as_before(new.entity, rows)
         # A list of nothing is empty, and the check cannot know what a computed default is.
