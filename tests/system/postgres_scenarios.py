@@ -348,4 +348,4 @@ def no_libpq(scene):
     scene.write("libpq.so.5", "This file hides the library.")
     scene.env["LD_LIBRARY_PATH"] = scene.dir
     contains(refusal(scene, section(f"host={scene.dir}")), "PostgreSQL needs the library libpq.so.5")
-    tallies(scene, f"[postgres unused]\nurl = host={scene.dir}\n").run("call", "tally/a", "Add")
+    tallies(scene, "").run("call", "tally/a", "Add")
