@@ -20,7 +20,7 @@ directory = {directory}
 bootstrap = yes
 [entities]
 [gateway]
-public = *
+public = *, hardtack.metrics
 """
 PROMETHEUS = """
 global: {{scrape_interval: 200ms}}
