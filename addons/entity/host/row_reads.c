@@ -64,6 +64,16 @@ static void read_free(struct read *read)
     free(read);
 }
 
+bool hte_entity_can_rerun_cast(const struct hte_entity *e)
+{
+    const struct hte_request *request =
+        e->running.count > 0 ? HTE_REQUEST_OF(e->running.first, in_stage)
+                             : NULL;
+
+    return request != NULL && request->kind == KIND(CAST) && !request->kept &&
+           !e->type->spec.interleave && e->manager->presence == HTE_STAYING;
+}
+
 /* Sends the result of a read to the actor.  If the letter cannot be allocated,
  * stop the actor, since it would otherwise wait forever.
  *
