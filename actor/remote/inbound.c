@@ -7,10 +7,12 @@
 #include "actor/call/shed.h"
 #include "actor/event/relation.h"
 #include "actor/groups/find.h"
+#include "actor/registry/coprocess.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
 #include "actor/send/message.h"
 #include "actor/send/put.h"
+#include "actor/state/peer_state.h"
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
 #include "base/text/user_mark.h"
@@ -204,6 +206,52 @@ HTI_FLAT ht_err hti_rt_deliver_cast(ht_node *node,
     return deliver(node, from, rights, view, NULL);
 }
 
+/* Returns whether this node is waiting for a reply from an actor on a peer.  A
+ * call that was sent by name has no target pid, so we look the name up. */
+static bool awaits_reply_from(ht_node *node, ht_ref callee)
+{
+    struct hti_peer_state *peer = hti_peer_state_find(node, callee.node);
+    const struct hti_flight *f;
+    struct hti_spin *mark;
+    bool awaits = false;
+
+    if (peer == NULL || callee.pid == 0) {
+        return false;
+    }
+    mark = hti_lock_read(&node->directory->lock);
+    hti_spin_lock(&peer->flights_lock);
+    for (f = LIST_FIRST(&peer->flights); f != NULL && !awaits;
+         f = LIST_NEXT(f, of_peer)) {
+        awaits =
+            f->peer == callee.node &&
+            (f->has_name ? hti_dir_pid_on(node->directory, callee.node, f->name)
+                         : f->target) == callee.pid;
+    }
+    hti_spin_unlock(&peer->flights_lock);
+    hti_unlock_read(&node->directory->lock, mark);
+    return awaits;
+}
+
+/* Returns whether a closed node still admits this call.  Hardtack's own actors
+ * serve until they end.  And if we are waiting for the caller's reply, the call
+ * may be part of the work that we have to finish. */
+static HTI_RARE bool is_admitted_when_closed(ht_node *node,
+                                             const struct hti_origin *origin,
+                                             const struct hti_view *view)
+{
+    bool is_entity, is_own = false;
+    ht_actor *a = hti_actor_lock(
+        node, view->to_name.data != NULL
+                  ? hti_receiver_of(node, view->to_name, &is_entity)
+                  : view->to);
+
+    if (a != NULL) {
+        is_own = a->urgent || (a->flags & HTI_ACTOR_SYSTEM) != 0;
+        hti_actor_unlock(a);
+    }
+    return a == NULL || is_own || awaits_reply_from(node, origin->caller);
+}
+
 HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
                                     const struct hti_origin *origin,
                                     const struct hti_rights *rights,
@@ -214,6 +262,10 @@ HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
     struct hti_view adopted;
     ht_trace trace;
 
+    if (HTI_SELDOM(node->is_closed) &&
+        !is_admitted_when_closed(node, origin, view)) {
+        return no_receiver_error(node, rights, view);
+    }
     if (timeout_ms != HT_INFINITE) {
         call.deadline_ns = hti_deadline_after(hti_recent(node), timeout_ms);
         hti_shed_stamp(&call, timeout_ms);

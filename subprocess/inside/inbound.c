@@ -7,6 +7,7 @@
  * to its target's mailbox, so there is no need to refuse anything here. */
 #include "actor/run/lifecycle.h"
 #include "actor/send/lost.h"
+#include "actor/state/peer_state.h"
 #include "subprocess/inside/state.h"
 
 /* ---- messages ----------------------------------------------------------- */
@@ -141,6 +142,10 @@ static void on_peer(ht_node *node, const struct hti_record *r)
     }
     if ((r->flags & HTI_PEER_LEAVING) != 0) {
         hti_rt_node_leaves(node, r->to.node);
+    }
+    if ((r->flags & HTI_PEER_CLOSED) != 0 &&
+        hti_peer_state_get(node, r->to.node) != NULL) {
+        hti_peer_state_find(node, r->to.node)->closed = r->to.node;
     }
     hti_rt_node_reach(node, r->to.node,
                       (r->flags & HTI_PEER_DOWN) != 0

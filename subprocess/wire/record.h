@@ -181,6 +181,7 @@ enum hti_record_kind {
 #define HTI_PEER_ERLANG  32u
 #define HTI_PEER_HIDDEN  64u
 #define HTI_PEER_DOWN    128u /* its names and members are being removed */
+#define HTI_PEER_CLOSED  256u /* it admits no more casts */
 
 /* A decoded record.  The meaning of each field depends on `kind`; see enum
  * hti_record_kind. */
