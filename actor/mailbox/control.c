@@ -69,13 +69,3 @@ ht_err hti_actor_control(ht_node *node,
         &(ht_exit){kind, text != NULL ? text : ""});
     return HT_OK;
 }
-
-void hti_actor_reopen(ht_node *node, uint64_t pid)
-{
-    ht_actor *a = hti_actor_lock(node, pid);
-
-    if (a != NULL) {
-        atomic_fetch_and(&a->control, ~HTI_CONTROL_CLOSED);
-        hti_actor_unlock(a);
-    }
-}

@@ -2,11 +2,8 @@
 /* lost.c - writes the log lines of lost.h.
  *
  * The node has one rate limit for warnings and another for info lines, so that
- * ordinary losses cannot crowd out a warning.  The actors that a stop has ended
- * are kept in a lock-free ring of pids. */
+ * ordinary losses cannot crowd out a warning. */
 #include "actor/send/lost.h"
-
-#include <sys/param.h>
 
 #include "actor/registry/notes.h"
 #include "actor/state/failed_send.h"
@@ -19,50 +16,6 @@
 /* HT-NODE-UNAWAITED shares the rate limit for info lines.  It may use more of
  * it, so that the casts lost in the same stop cannot suppress it. */
 #define UNAWAITED_LINES_MAX 20
-
-/* ---- late casts --------------------------------------------------------- */
-
-bool hti_late_is_stopped(const ht_actor *a, const ht_exit *why)
-{
-    ht_node *node = a->node;
-
-    return node->hands_over_until_ms != 0 && why->kind == HT_EXIT_SHUTDOWN &&
-           (a->flags & HTI_ACTOR_SYSTEM) == 0 &&
-           (node->subprocess != NULL || hti_parent_ops_of(node) != NULL);
-}
-
-void hti_late_note_end(const ht_actor *a)
-{
-    ht_node *node = a->node;
-
-    node->late.pids[node->late.count++ % HTI_LATE_PIDS] = a->self_pid;
-}
-
-/* Removes the pid from the ring, and returns whether it was there. */
-static bool remove_late_pid(ht_node *node, uint64_t pid)
-{
-    uint64_t count = node->late.count;
-
-    for (size_t i = 0; i < MIN(count, HTI_LATE_PIDS); i++) {
-        if (node->late.pids[i] == pid) {
-            return atomic_compare_exchange_strong(&node->late.pids[i], &pid, 0);
-        }
-    }
-    return false;
-}
-
-bool hti_late_log(ht_node *node, uint64_t pid, ht_bytes variant)
-{
-    char method[HTI_FAILED_SEND_METHOD_SIZE];
-
-    if (pid == 0 || !remove_late_pid(node, pid)) {
-        return false;
-    }
-    hti_utf8_copy_printable(method, sizeof(method), variant.data, variant.len);
-    hti_log(&node->log, HT_LOG_WARN, "HT-NODE-CUT", "pid=%llu lost=\"%s\"",
-            (unsigned long long)pid, method);
-    return true;
-}
 
 /* ---- lost casts --------------------------------------------------------- */
 
@@ -154,9 +107,7 @@ void hti_cast_missed(ht_node *node, const struct hti_view *view)
 
     /* In a message that has arrived, `node` is the sender's node. */
     here.node = node->local_handle;
-    if (!hti_late_log(node, view->to, view->variant)) {
-        hti_casts_lost(node, &here, 1, is_late ? HT_ECLOSED : HT_ENOPROC);
-    }
+    hti_casts_lost(node, &here, 1, is_late ? HT_ECLOSED : HT_ENOPROC);
 }
 
 /* ---- other work that a stop cuts off ------------------------------------ */

@@ -44,26 +44,4 @@ void hti_log_unsent(ht_node *node, const char *peer, const char *what);
  * a poll that is meant to run forever. */
 void hti_log_unawaited(const ht_actor *actor);
 
-/* ---- late casts ---------------------------------------------------------- */
-
-/* A cast is *late* if a stop has already ended its receiver.  Within a single
- * process, an actor that moves to another node first waits until its own node
- * is idle, and logs a warning if that wait times out.  This does not work with
- * subprocesses: no process can see the work of another, and a subprocess does
- * not wait at all.  Therefore a node that has had subprocesses, and those
- * subprocesses, remember which actors the stop has ended, and log the first
- * late cast to each. */
-
-/* Returns whether this actor is ending because its node is stopping, either
- * directly or through a link.  Always returns false for system actors, and in a
- * process that neither is a subprocess nor has had any. */
-bool hti_late_is_stopped(const ht_actor *actor, const ht_exit *why);
-/* Remembers that the node's stop has ended the actor, so that a later cast to
- * it can be logged.  Only the most recent actors are kept, because such a cast
- * arrives soon after its receiver has ended. */
-void hti_late_note_end(const ht_actor *actor);
-/* If hti_late_note_end() has recorded the actor `pid`, logs HT-NODE-CUT for a
- * cast to it, forgets the actor, and returns true. */
-bool hti_late_log(ht_node *node, uint64_t pid, ht_bytes variant);
-
 #endif /* HTI_ACTOR_SEND_LOST_H */

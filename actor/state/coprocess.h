@@ -62,9 +62,10 @@ struct hti_parent_ops {
     /* Forwards hti_rt_leave() to the subprocesses.  The directory lock is
      * held. */
     void (*leaves)(void *arg, uint32_t hand_over_ms);
-    /* Returns whether any subprocess has an open call that its shutdown is
-     * waiting for. */
-    bool (*has_calls)(void *arg);
+    /* Returns whether no subprocess has work of the given HTI_WORK_* kinds.
+     * This asks the subprocesses, so call it repeatedly.  Pass is_first to
+     * discard their earlier answers. */
+    bool (*are_idle)(void *arg, unsigned kinds, bool is_first);
     /* These two forward hti_rt_node_down() and hti_rt_node_event() to the
      * subprocesses, each at its proper point in the sequence of notifications
      * (run/peer_cleanup.h).  Any scheduler may therefore call them, with

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/supervise/retire.h"
 #include "base/text/utf8.h"
 #include "proto/admin/admin.pb-c.h"
 
@@ -135,24 +134,6 @@ void hti_manager_wake(struct hti_manager *manager)
     }
 }
 
-/* During shutdown, makes the subprocesses accept or refuse calls from other
- * nodes.  They refuse them until stop->opens_ms, accept them until
- * stop->closes_ms, and then refuse them again.  That second refusal ends after
- * HTI_REOPEN_MS, because a subprocess with a drain of its own can run longer
- * than expected, and its callers must not be kept waiting that long. */
-static void
-update_remote_access(ht_node *node, struct hti_request *stop, uint64_t now_ms)
-{
-    bool is_open =
-        stop->opens_ms != 0 && now_ms >= stop->opens_ms &&
-        (now_ms < stop->closes_ms || now_ms >= stop->closes_ms + HTI_REOPEN_MS);
-
-    if (is_open != stop->is_open) {
-        stop->is_open = is_open;
-        hti_retire_close_process_proxies(node, !is_open);
-    }
-}
-
 static void tick(struct hti_manager *manager)
 {
     uint64_t now_ms = ht_now_ms(manager->node);
@@ -160,9 +141,6 @@ static void tick(struct hti_manager *manager)
     struct hti_subprocess *sub;
 
     manager->ticked_ms = now_ms;
-    if (manager->stopping != NULL) {
-        update_remote_access(manager->node, manager->stopping, now_ms);
-    }
     TAILQ_FOREACH (sub, &manager->subprocesses, link) {
         hti_subprocess_tick(sub,
                             passed_ms < TICK_MS_MAX ? passed_ms : TICK_MS_MAX);

@@ -6,6 +6,7 @@
  * The parent has already checked the sender's rights and charged each message
  * to its target's mailbox, so there is no need to refuse anything here. */
 #include "actor/run/lifecycle.h"
+#include "actor/run/work.h"
 #include "actor/send/lost.h"
 #include "actor/state/peer_state.h"
 #include "subprocess/inside/state.h"
@@ -222,6 +223,43 @@ static void on_node_event(ht_node *node, const struct hti_record *r)
                                .text = r->text.data}});
 }
 
+/* Follows the progress of the node's drain, and tells the parent whether this
+ * process has work. */
+static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
+{
+    ht_node *node = uplink->node;
+    uint64_t now_ms = ht_now_ms(node);
+    bool has_work;
+
+    node->drains_until_ms = r->number != HT_INFINITE ? now_ms + r->number : 0;
+    node->retires |= (r->flags & HTI_STOP_RETIRES) != 0;
+    has_work = !hti_work_is_done(node, r->code, true);
+    if (has_work && (r->flags & HTI_STOP_CLOSED) != 0 &&
+        now_ms >= uplink->next_sweep_ms) {
+        hti_rt_sweep_calls(node, true);
+        uplink->next_sweep_ms = now_ms + HTI_SWEEP_MS;
+    }
+    (void)hti_wire_send(&uplink->wire,
+                        &(struct hti_record){.kind = HTI_RECORD_WORK_ANSWER,
+                                             .flags = has_work ? HTI_HAS : 0,
+                                             .id = r->id});
+}
+
+bool hti_uplink_flush(ht_node *node)
+{
+    struct hti_uplink *uplink = node->remote_arg;
+
+    if (node->subprocess == NULL || node->parent_level < HTI_LEVEL_OF_WORK ||
+        uplink->is_flushed || uplink->wire.err != HT_OK) {
+        return true;
+    }
+    if (!atomic_exchange(&uplink->is_asking, true)) {
+        (void)hti_wire_send(&uplink->wire,
+                            &(struct hti_record){.kind = HTI_RECORD_WORK});
+    }
+    return false;
+}
+
 static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
 {
     switch (r->kind) {
@@ -246,6 +284,13 @@ static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
         break;
     case HTI_RECORD_CARRY:
         hti_carried_handle(uplink, r);
+        break;
+    case HTI_RECORD_WORK:
+        on_work(uplink, r);
+        break;
+    case HTI_RECORD_WORK_ANSWER:
+        uplink->is_flushed = (r->flags & HTI_HAS) == 0;
+        uplink->is_asking = false;
         break;
     case HTI_RECORD_SYNCED:
         uplink->synced = true;

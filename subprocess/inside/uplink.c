@@ -125,6 +125,7 @@ ht_err hti_uplink_new(ht_node *node,
     hti_carriage_init(&uplink->carriage);
     hti_wire_init(&uplink->wire, &records, uplink);
     hti_wire_init(&uplink->questions, &hti_uplink_question_ops, uplink);
+    node->parent_level = greeting->number;
     take_identity(uplink, &hello);
     *ret_uplink = uplink;
     return HT_OK;

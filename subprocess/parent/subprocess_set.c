@@ -96,18 +96,56 @@ on_call_changed(void *arg, uint64_t peer, const struct hti_signal *s)
     pthread_mutex_unlock(&subprocess_set->lock);
 }
 
-static bool has_calls(void *arg)
+/* Returns whether the process is known to be idle, and asks it if not.
+ *
+ * The question follows all messages that we have sent to the process, and the
+ * answer follows all that it has sent to us.  An answer stays valid until we
+ * send it another message, so the id includes the number of messages so far.
+ * For a process that cannot be asked, only the open calls are known. */
+static bool is_idle(struct hti_child_process *process, unsigned kinds)
+{
+    ht_node *node = process->node;
+    uint64_t now_ms = ht_now_ms(node), until_ms = node->drains_until_ms;
+    struct hti_record question = {
+        .kind = HTI_RECORD_WORK,
+        .flags = (node->is_closed ? HTI_STOP_CLOSED : 0) |
+                 (node->retires ? HTI_STOP_RETIRES : 0),
+        .code = kinds,
+        .number = until_ms == 0        ? HT_INFINITE
+                  : until_ms <= now_ms ? 0
+                                       : (uint32_t)(until_ms - now_ms)};
+
+    if (process->level < HTI_LEVEL_OF_WORK) {
+        return process->awaited_count == 0;
+    }
+    pthread_mutex_lock(&process->wire.lock);
+    question.id = process->wire.messages << 8 | kinds;
+    pthread_mutex_unlock(&process->wire.lock);
+    if (process->idle_id == question.id) {
+        return process->backlog_bytes == 0;
+    }
+    if (atomic_compare_exchange_strong(&process->asked_id, &(uint64_t){0},
+                                       question.id)) {
+        (void)hti_wire_send(&process->wire, &question);
+    }
+    return false;
+}
+
+static bool are_idle(void *arg, unsigned kinds, bool is_first)
 {
     struct hti_subprocess_set *subprocess_set = arg;
-    const struct hti_child_process *process;
-    bool has = false;
+    struct hti_child_process *process;
+    bool are = true;
 
     pthread_mutex_lock(&subprocess_set->lock);
     LIST_FOREACH (process, &subprocess_set->processes, entry) {
-        has |= process->awaited_count > 0;
+        if (is_first) {
+            process->idle_id = 0;
+        }
+        are &= is_idle(process, kinds);
     }
     pthread_mutex_unlock(&subprocess_set->lock);
-    return has;
+    return are;
 }
 
 /* ---- successors --------------------------------------------------------- */
@@ -217,7 +255,7 @@ static const struct hti_parent_ops parent_ops = {
     .listed = hti_mirror_listed,
     .peer_changed = hti_mirror_peer_changed,
     .leaves = hti_mirror_leaves,
-    .has_calls = has_calls,
+    .are_idle = are_idle,
     .node_down = hti_mirror_node_down,
     .node_event = hti_mirror_node_event,
     .take = hti_process_proxy_take,

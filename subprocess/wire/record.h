@@ -26,6 +26,8 @@
 /* Each side tells the other its *level*, which is HT_RELEASE, and refuses a
  * level below this one.  Releases 0.9.0 to 0.12.0 all send 5. */
 #define HTI_RECORDS_LEVEL_MIN 5
+/* The first level at which a process understands HTI_RECORD_WORK. */
+#define HTI_LEVEL_OF_WORK 13
 
 /* The maximum size of one part of a record, and therefore of a message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)
@@ -148,6 +150,15 @@ enum hti_record_kind {
     HTI_RECORD_RETIRE,
     /* To the parent: invokes hti_remote_ops.want_links(). */
     HTI_RECORD_WANT_LINKS,
+    /* From the parent, whose node is stopping: does the process have work of
+     * the HTI_WORK_* kinds in `code`?  The node's drain has `number`
+     * milliseconds left, and the flags are HTI_STOP_*.
+     *
+     * To the parent: is any of the process's records still in a backlog? */
+    HTI_RECORD_WORK,
+    /* Either direction: the answer to HTI_RECORD_WORK, with the same `id`.
+     * HTI_HAS is set if there is work. */
+    HTI_RECORD_WORK_ANSWER,
     HTI_RECORD_KINDS
 };
 
@@ -172,6 +183,9 @@ enum hti_record_kind {
 /* The flags of an error reply. */
 #define HTI_AFTER_END 1u /* to the parent: the callee has ended */
 #define HTI_REFUSED   2u /* from the parent: the call reached no mailbox */
+/* The flags of HTI_RECORD_WORK. */
+#define HTI_STOP_CLOSED  1u /* the node has closed */
+#define HTI_STOP_RETIRES 2u /* its accepted work is done */
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS          1u
 #define HTI_KNOWN        2u

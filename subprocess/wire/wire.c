@@ -110,6 +110,8 @@ ht_err hti_wire_send_pieces(struct hti_wire *wire,
                          count);
         wire->queued.len += size;
         wire->waiting += size;
+        wire->messages += record->kind >= HTI_RECORD_CAST &&
+                          record->kind <= HTI_RECORD_SIGNAL;
         wake_carrier(wire);
     }
     pthread_mutex_unlock(&wire->lock);

@@ -65,6 +65,9 @@ struct hti_wire {
     _Atomic(ht_err) err;    /* HT_OK until the wire breaks */
     _Atomic size_t waiting; /* bytes queued but not yet written */
     _Atomic bool awaited;
+    /* The number of casts, calls, replies, stream messages and signals that
+     * have been queued.  These are the records that give an actor work. */
+    uint64_t messages;
 };
 
 void hti_wire_init(struct hti_wire *wire,

@@ -36,8 +36,7 @@ TEST(test_queued_casts_get_the_time_that_the_other_steps_have_left)
     static const struct hti_stop_plan plan = {.why = "it is stopped",
                                               .within_ms = PATIENCE_MS,
                                               .drain_ms = PATIENCE_MS,
-                                              .hand_over_ms = FINISH_MS,
-                                              .finish_ms = FINISH_MS};
+                                              .hand_over_ms = FINISH_MS};
     static char payload[1 << 20];
     ht_config config = node_config("near", HT_ENCRYPT_NONE, &lines);
     ht_node *near, *far;
