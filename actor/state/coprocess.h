@@ -64,7 +64,8 @@ struct hti_parent_ops {
     void (*leaves)(void *arg, uint32_t hand_over_ms);
     /* Returns whether no subprocess has work of the given HTI_WORK_* kinds.
      * This asks the subprocesses, so call it repeatedly.  Pass is_first to
-     * discard their earlier answers. */
+     * discard their earlier answers.  If `kinds` is 0, returns instead whether
+     * they have all confirmed each report of a closed peer. */
     bool (*are_idle)(void *arg, unsigned kinds, bool is_first);
     /* These two forward hti_rt_node_down() and hti_rt_node_event() to the
      * subprocesses, each at its proper point in the sequence of notifications

@@ -229,11 +229,14 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
 {
     ht_node *node = uplink->node;
     uint64_t now_ms = ht_now_ms(node);
-    bool has_work;
+    bool has_work = false;
 
-    node->drains_until_ms = r->number != HT_INFINITE ? now_ms + r->number : 0;
-    node->retires |= (r->flags & HTI_STOP_RETIRES) != 0;
-    has_work = !hti_work_is_done(node, r->code, true);
+    if (r->code != 0) {
+        node->drains_until_ms =
+            r->number != HT_INFINITE ? now_ms + r->number : 0;
+        node->retires |= (r->flags & HTI_STOP_RETIRES) != 0;
+        has_work = !hti_work_is_done(node, r->code, true);
+    }
     if (has_work && (r->flags & HTI_STOP_CLOSED) != 0 &&
         now_ms >= uplink->next_sweep_ms) {
         hti_rt_sweep_calls(node, true);

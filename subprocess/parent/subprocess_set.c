@@ -142,7 +142,7 @@ static bool are_idle(void *arg, unsigned kinds, bool is_first)
         if (is_first) {
             process->idle_id = 0;
         }
-        are &= is_idle(process, kinds);
+        are &= kinds != 0 ? is_idle(process, kinds) : process->unconfirmed == 0;
     }
     pthread_mutex_unlock(&subprocess_set->lock);
     return are;

@@ -152,7 +152,8 @@ enum hti_record_kind {
     HTI_RECORD_WANT_LINKS,
     /* From the parent, whose node is stopping: does the process have work of
      * the HTI_WORK_* kinds in `code`?  The node's drain has `number`
-     * milliseconds left, and the flags are HTI_STOP_*.
+     * milliseconds left, and the flags are HTI_STOP_*.  If `code` and `id` are
+     * 0, the parent only wants to know that its earlier records were handled.
      *
      * To the parent: is any of the process's records still in a backlog? */
     HTI_RECORD_WORK,
