@@ -25,12 +25,23 @@ static bool is_for_subprocess(ht_node *node, uint64_t pid)
            !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
 }
 
+/* Returns whether an orderly stop is ending one of the program's actors. */
+static bool
+is_orderly_end(const ht_actor *a, uint32_t control, ht_exit_kind kind)
+{
+    return a->node->retires && !a->node->has_failed_drain &&
+           control == HTI_CONTROL_STOP && kind == HT_EXIT_SHUTDOWN &&
+           a->role == HTI_ROLE_PLAIN && !a->urgent &&
+           (a->traits & HTI_TRAIT_ATTACHED) == 0;
+}
+
 ht_err hti_actor_control_here(ht_node *node,
                               uint64_t pid,
                               uint32_t control,
                               ht_exit_kind kind,
                               const char *text)
 {
+    const uint32_t stops = HTI_CONTROL_STOP | HTI_CONTROL_FINISH;
     char *copy = hti_exit_text_copy(text);
     ht_actor *a = hti_actor_lock(node, pid);
     uint32_t old;
@@ -39,10 +50,18 @@ ht_err hti_actor_control_here(ht_node *node,
         hti_free(copy);
         return HT_ENOPROC;
     }
+    /* A stop request overtakes the mailbox, and timers and terminate callbacks
+     * may have sent casts since the node was idle.  We therefore drain the
+     * actor instead, so that each cast is either handled or refused. */
+    if (is_orderly_end(a, control, kind) &&
+        (a->control & HTI_CONTROL_STOP) == 0) {
+        control = HTI_CONTROL_DRAIN | HTI_CONTROL_FINISH;
+    }
     old = atomic_fetch_or(&a->control, control);
     /* Keep the reason for the first failure or, if there is none, for the first
      * stop. */
-    if ((control & ~old & (HTI_CONTROL_STOP | HTI_CONTROL_FAIL)) != 0) {
+    if ((control & ~old & HTI_CONTROL_FAIL) != 0 ||
+        ((control & stops) != 0 && (old & stops) == 0)) {
         char *before = a->stop_text;
 
         a->stop_kind = (uint8_t)kind;

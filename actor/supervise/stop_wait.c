@@ -69,7 +69,8 @@ static bool is_told_to_stop(const ht_node *node, uint64_t pid)
 {
     const ht_actor *a = hti_actor_find(node, pid);
 
-    return a != NULL && (atomic_load(&a->control) & HTI_CONTROL_STOP) != 0 &&
+    return a != NULL &&
+           (a->control & (HTI_CONTROL_STOP | HTI_CONTROL_FINISH)) != 0 &&
            hti_actor_is_still(a, pid);
 }
 
