@@ -324,7 +324,10 @@ void sim_stop(struct sim *sim, unsigned node)
     n->frozen_ms = 0;
     stop_program(n);
     end_actors(n);
-    hti_stop_conclude(hti_server_of(n->node));
+    hti_stop_conclude(
+        hti_server_of(n->node),
+        ht_now_ms(n->node) +
+            hti_stop_share_ms(hti_server_of(n->node), HTI_STEP_END));
     hti_cluster_stop(n->cluster);
     sim_net_flush(sim);
     sim_net_drop_node(sim, node, true);

@@ -86,8 +86,13 @@ static uint64_t add_link_counts(struct hti_cast_counts *sum,
     return left;
 }
 
+/* Erlang and ractor nodes confirm no casts, so any cast may still be on its
+ * way. */
 bool hti_link_conn_has_casts(const struct hti_link_conn *conn)
 {
+    if (!conn->link->outlives) {
+        return conn->link->casts_accepted != 0;
+    }
     return add_link_counts(&(struct hti_cast_counts){0}, conn->link) != 0;
 }
 

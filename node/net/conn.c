@@ -304,9 +304,12 @@ static bool is_reset(int fd)
  * we have written to the socket.  Closing it earlier could lose that data: if
  * the peer sends to a closed socket, or has sent data that we did not read, the
  * connection is reset and our kernel discards whatever it has not delivered.
- * Returns false if the wait timed out with bytes still unacknowledged. */
-static bool linger(const struct hti_conn *conn)
+ * Returns false if the wait timed out with bytes still unacknowledged.  A peer
+ * that stalls is given up soon, unless an orderly stop has casts for it. */
+static bool linger(const struct hti_conn *conn, bool has_casts)
 {
+    const uint64_t stall_ns =
+        has_casts && conn->server->left_ms != 0 ? UINT64_MAX : LINGER_STALL_NS;
     const struct timespec pause = {.tv_nsec = 200000};
     uint64_t until_ns = atomic_load(&conn->server->linger_until_ns);
     uint64_t moved_ns = hti_clock_ns(), now_ns;
@@ -321,7 +324,7 @@ static bool linger(const struct hti_conn *conn)
         (void)shutdown(conn->fd, SHUT_WR);
     }
     while ((now_ns = hti_clock_ns()) < until_ns && !is_reset(conn->fd) &&
-           now_ns - moved_ns < LINGER_STALL_NS &&
+           now_ns - moved_ns < stall_ns &&
            ioctl(conn->fd, SIOCOUTQ, &left) == 0 && left > 0) {
         if (left < before) {
             before = left;
@@ -329,8 +332,7 @@ static bool linger(const struct hti_conn *conn)
         }
         nanosleep(&pause, NULL);
     }
-    is_cut = left > 0 &&
-             (now_ns >= until_ns || now_ns - moved_ns >= LINGER_STALL_NS);
+    is_cut = left > 0 && (now_ns >= until_ns || now_ns - moved_ns >= stall_ns);
     while (hti_clock_ns() < until_ns &&
            recv(conn->fd, ignored, sizeof(ignored), MSG_DONTWAIT) > 0) {
     }
@@ -366,7 +368,7 @@ void hti_conn_close(struct hti_conn *conn, ht_err why, const char *text)
     /* Warn about unsent bytes only if they may include casts.  Otherwise even
      * an idle node would warn, whenever it could not deliver its goodbye to an
      * unreachable peer. */
-    if (linked && !(whole && linger(conn)) && has_casts &&
+    if (linked && !(whole && linger(conn, has_casts)) && has_casts &&
         conn->server->closing) {
         hti_log_unsent(conn->server->node, conn->address, "a full link");
     }
