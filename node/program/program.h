@@ -45,6 +45,7 @@ struct hti_program {
      * the admin socket, the port file, ready_fd and the service manager. */
     bool is_subprocess;
     bool announced; /* readiness has been reported */
+    bool has_drained_parts;
     /* The level at which we last logged why the node is not ready, or 0. */
     ht_log_level fault_logged;
 };
@@ -65,8 +66,10 @@ void hti_program_reinstall_signals(void);
 void hti_program_release_signals(struct hti_program *program);
 /* Fills `set` with the signals that hti_program_catch_signals() catches. */
 void hti_program_signal_set(sigset_t *set);
-/* Waits up to timeout_ms for a signal.  Returns SIGTERM, SIGINT or SIGHUP, or 0
- * on timeout. */
+/* A pseudo-signal, which tells a subprocess that its node is stopping. */
+#define HTI_SIGNAL_LEAVES 255
+/* Waits up to timeout_ms for a signal.  Returns SIGTERM, SIGINT, SIGHUP or
+ * HTI_SIGNAL_LEAVES, or 0 on timeout. */
 int hti_program_next_signal(struct hti_program *program, uint32_t timeout_ms);
 
 /* Installs handlers that write a crash report to the program's log before the

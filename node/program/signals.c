@@ -19,6 +19,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "node/server/server.h"
+#include "node/subprocess/child/child.h"
 #include "node/subprocess/manager.h"
 
 /* Extra time allowed beyond the `drain` setting.  The shutdown steps may use up
@@ -46,7 +47,7 @@ struct hti_signals {
     pthread_mutex_t lock; /* protects the fields below */
     pthread_cond_t changed;
     int stop; /* the signal that requested shutdown, or 0 if none yet */
-    bool reload;
+    bool reload, leaves;
 };
 
 static _Atomic int pipe_fd = -1;
@@ -72,6 +73,11 @@ static void on_signal(int number)
     errno = saved;
 }
 
+static void on_leave(void)
+{
+    on_signal(HTI_SIGNAL_LEAVES);
+}
+
 void hti_program_signal_set(sigset_t *set)
 {
     (void)sigemptyset(set);
@@ -88,6 +94,7 @@ void hti_program_reinstall_signals(void)
     for (size_t i = 0; i < CAUGHT; i++) {
         (void)sigaction(caught[i], &action, NULL);
     }
+    hti_child_on_leave = on_leave;
 }
 
 /* ---- the thread --------------------------------------------------------- */
@@ -134,6 +141,8 @@ static void post_signal(struct hti_signals *s, int number)
     pthread_mutex_lock(&s->lock);
     if (number == SIGHUP) {
         s->reload = true;
+    } else if (number == HTI_SIGNAL_LEAVES) {
+        s->leaves = true;
     } else {
         s->stop = number;
     }
@@ -152,15 +161,17 @@ static void *signal_thread(void *arg)
 
     pthread_setname_np(pthread_self(), "ht-signals");
     while ((number = read_until(s->pipe[0], end_ms)) != RELEASE) {
+        bool stops = number == SIGTERM || number == SIGINT;
+
         if (number < 0) {
             abort_stop(s->program,
                        "the stop takes longer than drain allows: a handler, a "
                        "job or a part does not return");
-        } else if (number != SIGHUP && first_ms != NEVER &&
+        } else if (stops && first_ms != NEVER &&
                    now_ms() >= first_ms + ECHO_MS) {
             abort_stop(s->program,
                        "a second signal: not waiting for the drain");
-        } else if (number != SIGHUP && first_ms == NEVER) {
+        } else if (stops && first_ms == NEVER) {
             hti_subprocesses_interrupt(true);
             first_ms = now_ms();
             end_ms = first_ms + s->drain_ms + GRACE_MS;
@@ -179,11 +190,14 @@ int hti_program_next_signal(struct hti_program *program, uint32_t timeout_ms)
     int number;
 
     pthread_mutex_lock(&s->lock);
-    while (s->stop == 0 && !s->reload &&
+    while (s->stop == 0 && !s->reload && !s->leaves &&
            pthread_cond_timedwait(&s->changed, &s->lock, &end) != ETIMEDOUT) {
     }
-    number = s->stop != 0 ? s->stop : s->reload ? SIGHUP : 0;
-    s->reload = false;
+    number = s->stop != 0 ? s->stop
+             : s->leaves  ? HTI_SIGNAL_LEAVES
+             : s->reload  ? SIGHUP
+                          : 0;
+    s->reload = s->leaves = false;
     pthread_mutex_unlock(&s->lock);
     return number;
 }

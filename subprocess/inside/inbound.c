@@ -223,6 +223,13 @@ static void on_node_event(ht_node *node, const struct hti_record *r)
                                .text = r->text.data}});
 }
 
+static void tell_leaves(const struct hti_uplink *uplink)
+{
+    if (uplink->config.ops->leaves != NULL) {
+        uplink->config.ops->leaves(uplink->config.arg);
+    }
+}
+
 /* Follows the progress of the node's drain, and tells the parent whether this
  * process has work. */
 static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
@@ -234,7 +241,10 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
     if (r->code != 0) {
         node->drains_until_ms =
             r->number != HT_INFINITE ? now_ms + r->number : 0;
-        node->retires |= (r->flags & HTI_STOP_RETIRES) != 0;
+        if ((r->flags & HTI_STOP_RETIRES) != 0 &&
+            !atomic_exchange(&node->retires, true)) {
+            tell_leaves(uplink);
+        }
         has_work = !hti_work_is_done(node, r->code, true);
     }
     if (has_work && (r->flags & HTI_STOP_CLOSED) != 0 &&
@@ -268,6 +278,9 @@ static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
     switch (r->kind) {
     case HTI_RECORD_PEER:
         on_peer(uplink->node, r);
+        if (r->to.node == 0) {
+            tell_leaves(uplink);
+        }
         break;
     case HTI_RECORD_NODE_DOWN:
         on_node_down(uplink, r->to.node);

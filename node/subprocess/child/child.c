@@ -201,10 +201,22 @@ static void on_lost(void *arg)
     _exit(EXIT_FAILURE);
 }
 
+_Atomic(void (*)(void)) hti_child_on_leave;
+
+static void on_leave(void *arg)
+{
+    void (*tell)(void) = hti_child_on_leave;
+
+    (void)arg;
+    if (tell != NULL) {
+        tell();
+    }
+}
+
 ht_err hti_child_join(struct hti_child *child, struct hti_server *server)
 {
-    static const struct hti_uplink_ops ops = {.record = on_record,
-                                              .lost = on_lost};
+    static const struct hti_uplink_ops ops = {
+        .record = on_record, .lost = on_lost, .leaves = on_leave};
     ht_err err = hti_guard_start(server, &child->launch_params, &child->guard);
 
     return err == HT_OK ? hti_parent_join(child->parent, server, &ops, child)

@@ -34,6 +34,8 @@ HT_MUSTUSE ht_err hti_child_meet(const ht_config *given,
  * after the cluster has been created, but before any loops or actors run. */
 HT_MUSTUSE ht_err hti_child_join(struct hti_child *child,
                                  struct hti_server *server);
+/* Called on an event loop when the parent's node starts to stop, or NULL. */
+extern _Atomic(void (*)(void)) hti_child_on_leave;
 /* Flushes pending records to the parent.  Call this after the actors have
  * ended, while the loops are still running. */
 void hti_child_leave(struct hti_child *child);
