@@ -12,6 +12,15 @@
 /* How long to wait for the store to confirm that our lease is revoked. */
 #define REVOKE_MS 500
 
+/* Reserves the last quarter of the hand-over's time for closing the shards. */
+static void set_patience(ht_actor *self, void *timeout_ms)
+{
+    struct hte_manager *manager = ht_state(self);
+
+    manager->stop.waits_until_ms =
+        hte_now(manager) + (uintptr_t)timeout_ms / 4 * 3;
+}
+
 /* Starts handing over the shards that other nodes can take, and returns whether
  * that is done. */
 static bool has_handed_over(ht_actor *self)
@@ -74,6 +83,8 @@ void hte_on_stop(ht_node *node,
     (void)arg;
     if (step == HT_STOP_HAND_OVER) {
         ht_drain_last(node, manager);
+        (void)!ht_run_in(node, manager, set_patience, NULL,
+                         (void *)(uintptr_t)timeout_ms);
         (void)ht_stop_await(node, manager, has_handed_over, timeout_ms);
     } else if (step == HT_STOP_FINISH) {
         (void)ht_stop_await(node, manager, has_delivered, timeout_ms);

@@ -54,7 +54,8 @@ void hte_streams_note_question(struct hte_entity *e)
  * keeps changing the entity would prevent that, so stop the actor first. */
 void hte_streams_end_for_move(struct hte_entity *e)
 {
-    if (e->shard->state == HTE_CLOSING && hte_entity_is_between_calls(e)) {
+    if (e->shard->state == HTE_CLOSING && hte_entity_is_between_calls(e) &&
+        !e->has_followups) {
         hte_entity_stop(e);
     }
 }
