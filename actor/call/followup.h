@@ -38,4 +38,15 @@ static inline void hti_followups_add(ht_actor *self, int change)
                           memory_order_relaxed);
 }
 
+/* Adjusts the count that tells a drain on another thread about the jobs and
+ * calls that init or a timer has started. */
+static inline void hti_unfinished_add(ht_actor *self, int change)
+{
+    uint32_t count =
+        atomic_load_explicit(&self->unfinished, memory_order_relaxed);
+
+    atomic_store_explicit(&self->unfinished, count + (uint32_t)change,
+                          memory_order_relaxed);
+}
+
 #endif /* HTI_ACTOR_CALL_FOLLOWUP_H */

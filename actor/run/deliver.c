@@ -80,12 +80,26 @@ static void send_delayed(ht_node *node, struct hti_timer *t)
                    1, err);
 }
 
+/* Returns whether a tick of a periodic timer must be skipped.  Ticks are a
+ * source of new work, and could keep a closed node busy forever.  An actor with
+ * an open call still gets its ticks, because it may need them to reply. */
+static bool is_too_late(const ht_actor *self, const struct hti_timer *t)
+{
+    return HTI_SELDOM(self->node->skips_ticks) && t->interval_ns != 0 &&
+           self->answers_open == 0 && !self->urgent &&
+           (self->flags & HTI_ACTOR_SYSTEM) == 0 &&
+           (self->drain_marks & HTI_DRAIN_BACKGROUND) == 0;
+}
+
 static ht_err timer_deliver(ht_actor *self, struct hti_timer *t)
 {
     ht_event event = {.kind = HT_EVENT_TIMER};
 
     if (t->for_answers) {
         hti_answer_expire(self);
+        return HT_OK;
+    }
+    if (is_too_late(self, t)) {
         return HT_OK;
     }
     if (t->msg != NULL) {

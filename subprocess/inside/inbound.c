@@ -241,6 +241,7 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
     if (r->code != 0) {
         node->drains_until_ms =
             r->number != HT_INFINITE ? now_ms + r->number : 0;
+        node->skips_ticks = (r->flags & HTI_STOP_SKIPS) != 0;
         if ((r->flags & HTI_STOP_RETIRES) != 0 &&
             !atomic_exchange(&node->retires, true)) {
             tell_leaves(uplink);

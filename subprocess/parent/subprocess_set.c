@@ -109,7 +109,8 @@ static bool is_idle(struct hti_child_process *process, unsigned kinds)
     struct hti_record question = {
         .kind = HTI_RECORD_WORK,
         .flags = (node->is_closed ? HTI_STOP_CLOSED : 0) |
-                 (node->retires ? HTI_STOP_RETIRES : 0),
+                 (node->retires ? HTI_STOP_RETIRES : 0) |
+                 (node->skips_ticks ? HTI_STOP_SKIPS : 0),
         .code = kinds,
         .number = until_ms == 0        ? HT_INFINITE
                   : until_ms <= now_ms ? 0
@@ -119,7 +120,7 @@ static bool is_idle(struct hti_child_process *process, unsigned kinds)
         return process->awaited_count == 0;
     }
     pthread_mutex_lock(&process->wire.lock);
-    question.id = process->wire.messages << 8 | kinds;
+    question.id = process->wire.messages << 16 | kinds;
     pthread_mutex_unlock(&process->wire.lock);
     if (process->idle_id == question.id) {
         return process->backlog_bytes == 0;

@@ -187,6 +187,7 @@ enum hti_record_kind {
 /* The flags of HTI_RECORD_WORK. */
 #define HTI_STOP_CLOSED  1u /* the node has closed */
 #define HTI_STOP_RETIRES 2u /* its accepted work is done */
+#define HTI_STOP_SKIPS   4u /* periodic timers skip their ticks */
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS          1u
 #define HTI_KNOWN        2u
