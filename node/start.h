@@ -13,6 +13,9 @@ HT_MUSTUSE ht_err hti_node_start(const ht_config *config,
                                  const sigset_t *unblocked,
                                  ht_node **ret_node);
 
+/* Like ht_node_free(), but does not drain the node. */
+void hti_node_free(ht_node *node);
+
 /* Validates a configuration and reads its cookies and certificates, just as
  * starting a node would, but without opening any sockets.  On failure,
  * ht_start_error() gives the reason. */

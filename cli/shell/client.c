@@ -15,6 +15,7 @@
 #include "node/os/admin_socket.h"
 #include "node/program/program.h"
 #include "node/server/server.h"
+#include "node/start.h"
 #include "proto/admin/admin.pb-c.h"
 
 #define ADMIN_NAME          "hardtack.admin"
@@ -265,7 +266,7 @@ int client_open(struct client *client)
 
 void client_close(struct client *client)
 {
-    ht_node_free(client->node);
+    hti_node_free(client->node);
     free(client->peer);
     client->node = NULL;
     client->peer = NULL;
