@@ -234,22 +234,30 @@ static bool awaits_reply_from(ht_node *node, ht_ref callee)
 
 /* Returns whether a closed node still admits this call.  Hardtack's own actors
  * serve until they end.  And if we are waiting for the caller's reply, the call
- * may be part of the work that we have to finish. */
+ * may be part of the work that we have to finish.
+ *
+ * So may a call from a node that runs one of our remote children.  We refuse it
+ * only if it is for an actor that has to move to another node. */
 static HTI_RARE bool is_admitted_when_closed(ht_node *node,
                                              const struct hti_origin *origin,
                                              const struct hti_view *view)
 {
-    bool is_entity, is_own = false;
+    const uint64_t from = origin->node;
+    const struct hti_peer_state *peer = hti_peer_state_find(node, from);
+    bool is_entity, is_open = false;
     ht_actor *a = hti_actor_lock(
         node, view->to_name.data != NULL
                   ? hti_receiver_of(node, view->to_name, &is_entity)
                   : view->to);
 
     if (a != NULL) {
-        is_own = a->urgent || (a->flags & HTI_ACTOR_SYSTEM) != 0;
+        is_open =
+            a->urgent || (a->flags & HTI_ACTOR_SYSTEM) != 0 ||
+            (peer != NULL && peer->hosts_child == from &&
+             (a->drain_marks & (HTI_DRAIN_LAST | HTI_DRAIN_RETIRES)) == 0);
         hti_actor_unlock(a);
     }
-    return a == NULL || is_own || awaits_reply_from(node, origin->caller);
+    return a == NULL || is_open || awaits_reply_from(node, origin->caller);
 }
 
 HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,

@@ -102,7 +102,14 @@ static void update_label(ht_actor *self)
 static void set_child(ht_actor *self, ht_ref child)
 {
     struct child_proxy *d = self->state;
+    struct hti_peer_state *host =
+        ht_ref_is_none(child) || hti_is_local(self->node, child)
+            ? NULL
+            : hti_peer_state_get(self->node, child.node);
 
+    if (host != NULL) {
+        host->hosts_child = child.node;
+    }
     hti_lock(&self->node->directory->lock);
     d->child = child;
     hti_unlock(&self->node->directory->lock);
