@@ -113,11 +113,11 @@ probation = off
 
 
 class Subprocess(Case):
-    async def start(self, work, program):
+    async def start(self, work, program, settings=""):
         """Returns the parent's process, and a node that is connected to it."""
         (work / "program.py").write_text(program)
         (work / "conf").touch(0o600)
-        (work / "conf").write_text(CONFIGURATION.format(python=sys.executable))
+        (work / "conf").write_text(CONFIGURATION.format(python=sys.executable) + settings)
         log = self.enterContext((work / "log").open("w"))
         parent = await self.process(
             *("sh", "-c", 'ulimit -c 0 && exec "$@"', "sh", CLI, "start", "-c", "conf", "--name", "parent"),
@@ -137,16 +137,17 @@ class Subprocess(Case):
                 pass
 
         work = folder()
-        parent, node = await self.start(work, PIPELINE)
+        parent, node = await self.start(work, PIPELINE, "[limits]\ndrain = 10s\n")
         supervisor = await node.supervise(hardtack.RemoteChild("front", id="front"))
         front = node.actor(await supervisor.child("front", timeout=PATIENCE), timeout=PATIENCE)
         node.offer(Front)  # The child moves only if another node offers its kind.
         await front.add(jobs=3)
         await front.add(jobs=0)
         parent.terminate()
-        await parent.wait()
-        [cut] = [line for line in (work / "log").read_text().splitlines() if "HT-NODE-CUT" in line]
-        self.assertRegex(cut, r"pid=\d+ messages=3")
+        self.assertEqual(await parent.wait(), 0)
+        log = (work / "log").read_text()
+        self.assertRegex(log, r"HT-NODE-CUT .* pid=\d+ messages=3")
+        self.assertNotIn("HT-SUBPROCESS-KILLED", log)
 
     async def test_restarts_and_upgrades(self):
         work = folder()
