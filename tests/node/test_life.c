@@ -406,7 +406,7 @@ static void in_flight(ht_encryption encryption)
         CHECK(err == HT_OK || err == HT_EBUSY);
     }
     /* b goes first: the call fails, the seeds are still being dialled. */
-    ht_node_free(b);
+    node_abandon(b);
     pthread_join(thread, NULL);
     /* Its actor ended, or its node did. */
     CHECK(call.err == HT_ENOPROC || call.err == HT_ENODEDOWN);
@@ -482,7 +482,7 @@ TEST(test_free_waits_for_blocking_work)
         a, &(ht_actor_spec){.behavior = &worker_behavior, .arg = &work}, &ref));
     WAIT_FOR(atomic_load(&work.began));
     atomic_store(&work.freeing, true);
-    ht_node_free(a);
+    node_abandon(a);
     CHECK(atomic_load(&work.ended));
     ht_node_free(b);
     log_fini(&log);

@@ -162,7 +162,7 @@ static int end(void **state)
         struct member *m = &members[--members_count];
         char *files[] = {m->cert, m->key, m->ca, m->cookie};
 
-        ht_node_free(m->node);
+        node_abandon(m->node);
         for (size_t i = 0; i < 4; i++) {
             unlink(files[i]);
             free(files[i]);

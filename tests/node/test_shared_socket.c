@@ -314,8 +314,8 @@ TEST(test_a_node_that_does_not_read_still_writes)
         (void)ht_node_poll(b, 0);
     }
     WAIT_FOR(poll_both(a, b) && echo.bytes == sizeof(bytes));
-    ht_node_free(a);
-    ht_node_free(b);
+    node_abandon(a);
+    node_abandon(b);
     rmdir(dir);
     log_fini(&log);
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A real node stops with casts or blocking jobs still queued.  It delivers what
  * it can, and logs the rest. */
+#include <hardtack/stop.h>
+
 #include "tests/node/fixture.h"
 
 static struct log lines = LOG_INIT;
@@ -28,16 +30,15 @@ static void drain_and_free(ht_node *node)
 
 /* ---- blocking jobs ------------------------------------------------------ */
 
-static unsigned jobs;
-static const char *awaited_line;
-static atomic_uint started;
+enum { JOBS = 3 };
 
-/* Occupies the pool's only thread until the stop has logged. */
+static atomic_uint finished;
+
 static void job(void *arg)
 {
     (void)arg;
-    started++;
-    WAIT_FOR(log_has(&lines, awaited_line));
+    (void)usleep(50000);
+    finished++;
 }
 
 static void job_done(ht_actor *self, void *arg)
@@ -48,37 +49,22 @@ static void job_done(ht_actor *self, void *arg)
 static ht_err start_jobs(ht_actor *self, void *arg)
 {
     (void)arg;
-    for (unsigned i = 0; i < jobs; i++) {
+    for (unsigned i = 0; i < JOBS; i++) {
         CHECK_OK(ht_block(self, job, job_done, NULL, NULL));
     }
     return HT_OK;
 }
 
-static void stop_with_jobs_of_init(unsigned count, const char *line)
+TEST(test_the_jobs_of_init_are_finished)
 {
     static const ht_behavior behavior = {.init = start_jobs};
     ht_config config = node_config("near", HT_ENCRYPT_NONE, &lines);
 
-    jobs = count;
-    awaited_line = line;
-    started = 0;
     config.pool_threads = 1;
     near = node_start(&config);
     spawn(near, &behavior);
-    WAIT_FOR(started == 1);
     drain_and_free(near);
-    assert_int_equal(started, 1);
-}
-
-TEST(test_jobs_that_never_start_get_a_warning)
-{
-    stop_with_jobs_of_init(3, "HT-NODE-CUT");
-    CHECK(log_has(&lines, "HT-NODE-CUT jobs=2 "));
-}
-
-TEST(test_a_running_job_is_only_unawaited)
-{
-    stop_with_jobs_of_init(1, "HT-NODE-UNAWAITED name=\"worker\"");
+    assert_int_equal(finished, JOBS);
     CHECK(!log_has(&lines, "HT-NODE-CUT"));
 }
 
@@ -166,6 +152,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 
 static ht_err fill_link(ht_actor *self, void *with_casts)
 {
+    ht_set_background(self, true);
     for (unsigned i = 0; i < LARGE_MESSAGES; i++) {
         CHECK_OK(*(bool *)with_casts
                      ? ht_cast(near, sink, "Save", payload, sizeof(payload))
@@ -185,8 +172,8 @@ static void end_with_a_full_link(bool with_casts)
     CHECK_OK(ht_spawn(
         near, &(ht_actor_spec){.behavior = &behavior, .arg = &with_casts},
         NULL));
-    ht_node_free(near);
-    ht_node_free(far);
+    node_abandon(near);
+    node_abandon(far);
 }
 
 TEST(test_casts_in_a_full_link_get_a_warning)

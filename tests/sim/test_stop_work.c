@@ -9,7 +9,7 @@
 
 #include "tests/lib/check.h"
 
-enum { QUICK_MS = 500, GRACE_MS = 5000 };
+enum { QUICK_MS = 500, LONG_MS = 5000, CLOSES_MS = 12500 };
 
 static ht_sim *sim;
 static ht_node *node;
@@ -74,7 +74,7 @@ static uint64_t drain_ms(ht_node *which, uint32_t timeout_ms)
     return ht_sim_now_ms(sim) - began_ms;
 }
 
-/* ---- the grace ---------------------------------------------------------- */
+/* ---- what is waited for ------------------------------------------------- */
 
 static ht_err ask(ht_actor *self, const char *method, ht_reply_fn on_reply)
 {
@@ -124,17 +124,17 @@ TEST(test_what_a_handler_has_begun_is_finished)
               HT_ECLOSED);
 }
 
-TEST(test_the_grace_ends)
+TEST(test_an_endless_follow_up_fails_the_drain)
 {
     CHECK_OK(ht_cast(node, spawn(&passing), "Never", NULL, 0));
-    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
-    assert_in_range(drain_ms(node, 2000), 800, 1100);
+    CHECK_ERR(ht_node_drain(node, 0), HT_ETIMEDOUT);
 }
 
 static ht_err start_polls(ht_actor *self, void *arg)
 {
     ht_msg *msg;
 
+    ht_set_background(self, true);
     CHECK_OK(ht_msg_new("Never", NULL, 0, &msg));
     CHECK_OK(ht_send_after(self, 1, ht_self(self), &msg, NULL));
     CHECK_OK(ht_timer_start(self, 1, 10, arg, NULL));
@@ -147,7 +147,7 @@ static ht_err poll_again(ht_actor *self, const ht_event *event)
     return ask(self, "Never", after_call);
 }
 
-TEST(test_what_init_and_timers_have_begun_adds_no_wait)
+TEST(test_the_polls_of_a_background_actor_add_no_wait)
 {
     static const ht_behavior poller = {
         .init = start_polls, .handle = pass_on, .on_event = poll_again};
@@ -155,6 +155,61 @@ TEST(test_what_init_and_timers_have_begun_adds_no_wait)
     (void)spawn(&poller);
     ht_sim_run(sim, 100);
     CHECK(drain_ms(node, 0) < QUICK_MS);
+}
+
+static ht_err start_timed_poll(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ask(self, "Never", after_call);
+}
+
+TEST(test_a_call_of_init_gets_a_fifth_of_drain)
+{
+    static const ht_behavior poller = {.init = start_timed_poll};
+
+    (void)spawn(&poller);
+    assert_in_range(drain_ms(node, 0), LONG_MS, LONG_MS + QUICK_MS);
+}
+
+static ht_err start_endless_poll(ht_actor *self, void *arg)
+{
+    return ht_call_name_async(self, "n1@sim", "slow", "Never", NULL, 0,
+                              HT_INFINITE, after_call, arg, NULL);
+}
+
+TEST(test_a_call_of_init_without_a_deadline_adds_no_wait)
+{
+    static const ht_behavior poller = {.init = start_endless_poll};
+
+    (void)spawn(&poller);
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+}
+
+static unsigned begun;
+
+static ht_err tick_often(ht_actor *self, void *arg)
+{
+    return ht_timer_start(self, 1, 300, arg, NULL);
+}
+
+static ht_err cast_to_self(ht_actor *self, const ht_event *event)
+{
+    (void)event;
+    begun++;
+    return ht_cast(node, ht_self(self), "Soon", NULL, 0);
+}
+
+/* Each job takes 2 s, so the node is never idle while the timer ticks. */
+TEST(test_overlapping_periodic_work_is_finished)
+{
+    static const ht_behavior writer = {
+        .init = tick_often, .handle = pass_on, .on_event = cast_to_self};
+
+    begun = 0;
+    (void)spawn(&writer);
+    ht_sim_run(sim, 1000);
+    CHECK(drain_ms(node, 0) < CLOSES_MS + 2000 + 1000 + 2000 + QUICK_MS);
+    assert_int_equal(finished, begun);
 }
 
 static void abandon_call(ht_ref to, const char *method)
@@ -166,14 +221,14 @@ static void abandon_call(ht_ref to, const char *method)
     CHECK_OK(ht_kill(node, ht_probe_ref(caller)));
 }
 
-TEST(test_a_call_without_a_caller_gets_the_grace)
+TEST(test_a_call_without_a_caller_is_finished)
 {
     abandon_call(spawn(&slow), "Soon");
     CHECK(drain_ms(node, 0) < 1000 + QUICK_MS);
     assert_int_equal(finished, 1);
 }
 
-TEST(test_the_grace_ends_in_a_pool)
+TEST(test_a_call_without_a_caller_ends_when_the_node_closes)
 {
     ht_pool_spec spec = {.worker.behavior = &slow};
     ht_ref pool;
@@ -181,7 +236,7 @@ TEST(test_the_grace_ends_in_a_pool)
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
     abandon_call(pool, "Never");
-    assert_in_range(drain_ms(node, 0), GRACE_MS, GRACE_MS + QUICK_MS);
+    assert_in_range(drain_ms(node, 0), CLOSES_MS, CLOSES_MS + QUICK_MS);
 }
 
 /* ---- what serves the work ----------------------------------------------- */
@@ -398,14 +453,14 @@ static ht_err write_for_message(ht_actor *self, const ht_msg *msg, ht_call call)
     return start_writes(self, NULL);
 }
 
-TEST(test_the_writes_of_a_handler_outlast_the_grace)
+TEST(test_the_writes_of_a_handler_are_finished)
 {
     static const ht_behavior writer = {.handle = write_for_message};
 
-    writes_until_ms = ht_sim_now_ms(sim) + GRACE_MS + 1000;
+    writes_until_ms = ht_sim_now_ms(sim) + LONG_MS + 1000;
     node = ht_sim_node(sim, 1);
     CHECK_OK(ht_cast(node, spawn(&writer), "Write", NULL, 0));
-    CHECK(drain_ms(node, 0) > GRACE_MS + QUICK_MS);
+    CHECK(drain_ms(node, 0) > LONG_MS + QUICK_MS);
     assert_int_equal(finished, 1);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_lost_casts.c - the casts that are lost on their way from or to a
- * subprocess are logged.  test_losses.c covers the actors that a stop ends. */
+ * subprocess are logged. */
 #include "tests/lib/transcript.h"
 #include "tests/subprocess/places.h"
 
