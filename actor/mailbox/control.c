@@ -25,13 +25,18 @@ static bool is_for_subprocess(ht_node *node, uint64_t pid)
            !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
 }
 
-/* Returns whether an orderly stop is ending one of the program's actors. */
+/* Returns whether an orderly stop is ending one of the program's actors, other
+ * than a pool or a process proxy.  The caller holds the actor's lock, which
+ * does not protect `role`. */
 static bool
 is_orderly_end(const ht_actor *a, uint32_t control, ht_exit_kind kind)
 {
-    return a->node->retires && !a->node->has_failed_drain &&
+    const ht_node *node = a->node;
+
+    return node->retires && !node->has_failed_drain &&
            control == HTI_CONTROL_STOP && kind == HT_EXIT_SHUTDOWN &&
-           a->role == HTI_ROLE_PLAIN && !a->urgent &&
+           hti_pid_process(a->pid) == hti_pid_process(node->first_index) &&
+           (a->drain_marks & HTI_DRAIN_POOL) == 0 && !a->urgent &&
            (a->traits & HTI_TRAIT_ATTACHED) == 0;
 }
 
