@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_closure.c - a real node closes for its stop.  Its peer's threads are
+ * refused from then on, and what it has accepted is finished or logged. */
+#include <hardtack/stop.h>
+
+#include "tests/node/fixture.h"
+
+static struct log lines = LOG_INIT;
+static ht_node *server, *client;
+static struct echo echo;
+static ht_ref remote_echo;
+
+static void start(uint32_t drain_ms)
+{
+    ht_config config = node_config("server", HT_ENCRYPT_NONE, &lines);
+    char address[64];
+
+    config.drain_ms = drain_ms;
+    config.silence_ms = PATIENCE_MS;
+    server = node_start(&config);
+    config.name = "client";
+    client = node_start(&config);
+    echo.casts = 0;
+    (void)echo_spawn(server, &echo);
+    CHECK_OK(ht_connect_wait(client, node_address(server, address), NULL));
+    remote_echo = ht_find(client, "echo");
+    CHECK(!ht_ref_is_none(remote_echo));
+}
+
+static void free_server(void)
+{
+    ht_node_free(server);
+    server = NULL;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    node_abandon(server);
+    node_abandon(client);
+    log_fini(&lines);
+    return 0;
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+/* Starts a long poll of the ht_dest `to`, which the node need not wait for. */
+static ht_err start_poll(ht_actor *self, void *to)
+{
+    ht_set_background(self, true);
+    return ht_ask_async(self, to, "Never", NULL, 0, on_reply, NULL, NULL);
+}
+
+static const ht_behavior poller = {.init = start_poll};
+
+/* ---- the boundary ------------------------------------------------------- */
+
+/* The server awaits a reply from an actor whose pid it does not know.  It must
+ * not take a thread, which has no pid, for that actor. */
+TEST(test_a_call_from_a_thread_is_refused)
+{
+    static struct echo unlisted;
+    ht_dest feed = {
+        .node = "client@localhost", .name = "feed", .timeout_ms = HT_INFINITE};
+    ht_reply reply;
+
+    start(PATIENCE_MS);
+    CHECK_OK(ht_spawn(client,
+                      &(ht_actor_spec){.name = "feed",
+                                       .behavior = &echo_behavior,
+                                       .arg = &unlisted,
+                                       .unlisted = true},
+                      NULL));
+    CHECK_OK(ht_spawn(
+        server, &(ht_actor_spec){.behavior = &poller, .arg = &feed}, NULL));
+    check_echo(client, "server@localhost", "a", 1);
+    CHECK_OK(ht_node_drain(server, 0));
+    CHECK_ERR(
+        ht_call_wait(client, remote_echo, "Echo", NULL, 0, PATIENCE_MS, &reply),
+        HT_ENOPROC);
+    ht_reply_fini(&reply);
+    CHECK_ERR(ht_call_name_wait(client, "server@localhost", "echo", "Echo",
+                                NULL, 0, PATIENCE_MS, &reply),
+              HT_ENOPROC);
+    ht_reply_fini(&reply);
+    check_echo(server, NULL, "a", 1);
+}
+
+static atomic_ulong accepted;
+static atomic_bool is_over;
+
+/* Keeps casting after a refusal, so the outbox never runs out of senders. */
+static void *flood(void *arg)
+{
+    while (!is_over) {
+        if (ht_cast(client, remote_echo, "Note", NULL, 0) == HT_OK) {
+            accepted++;
+        }
+        (void)sched_yield();
+    }
+    return arg;
+}
+
+TEST(test_each_cast_of_busy_threads_is_handled_or_refused)
+{
+    pthread_t threads[3];
+
+    start(PATIENCE_MS);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(pthread_create(&threads[i], NULL, flood, NULL), 0);
+    }
+    WAIT_FOR(echo.casts > 100);
+    free_server();
+    is_over = true;
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(pthread_join(threads[i], NULL), 0);
+    }
+    assert_int_equal(echo.casts, accepted);
+    CHECK(!log_has(&lines, "HT-NODE-CUT"));
+}
+
+CHECK_MAIN(NULL, teardown)
