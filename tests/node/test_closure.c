@@ -122,4 +122,36 @@ TEST(test_each_cast_of_busy_threads_is_handled_or_refused)
     CHECK(!log_has(&lines, "HT-NODE-CUT"));
 }
 
+static void check_explained(ht_err err, ht_err wanted)
+{
+    CHECK_ERR(err, wanted);
+    assert_string_equal(ht_explain(client, err),
+                        "Note of echo on server@localhost: refused, because "
+                        "its node is stopping");
+}
+
+TEST(test_a_refusal_is_explained)
+{
+    const ht_dest by_name = {.name = "echo"};
+    ht_reply reply;
+
+    start(PATIENCE_MS);
+    CHECK_OK(ht_node_drain(server, 0));
+    check_explained(ht_cast(client, remote_echo, "Note", NULL, 0), HT_ENOCONN);
+    check_explained(ht_cast_to(client, &by_name, "Note", NULL, 0), HT_ENOCONN);
+    check_explained(ht_cast_wait(client, &by_name, "Note", NULL, 0),
+                    HT_ENOCONN);
+    check_explained(
+        ht_cast_name(client, "server@localhost", "echo", "Note", NULL, 0),
+        HT_ENOCONN);
+    check_explained(
+        ht_call_wait(client, remote_echo, "Note", NULL, 0, PATIENCE_MS, &reply),
+        HT_ENOPROC);
+    ht_reply_fini(&reply);
+    free_server();
+    WAIT_FOR(ready_peers(client) == 0);
+    CHECK_ERR(ht_cast(client, remote_echo, "Note", NULL, 0), HT_ENOCONN);
+    WAIT_FOR(strstr(ht_explain(client, HT_ENOCONN), "not connected") != NULL);
+}
+
 CHECK_MAIN(NULL, teardown)
