@@ -154,4 +154,48 @@ TEST(test_a_refusal_is_explained)
     WAIT_FOR(strstr(ht_explain(client, HT_ENOCONN), "not connected") != NULL);
 }
 
+/* ---- background work ---------------------------------------------------- */
+
+static struct echo far_echo;
+static ht_dest retried = {.node = "client@localhost",
+                          .name = "echo",
+                          .tries = 3,
+                          .timeout_ms = HT_INFINITE};
+
+TEST(test_a_background_poll_with_tries_is_not_waited_for)
+{
+    start(PATIENCE_MS);
+    (void)echo_spawn(client, &far_echo);
+    CHECK_OK(ht_spawn(
+        server, &(ht_actor_spec){.behavior = &poller, .arg = &retried}, NULL));
+    CHECK_OK(ht_node_drain(server, 0));
+}
+
+static atomic_bool has_forwarded;
+
+static ht_err forward_poll(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_set_background(self, true);
+    CHECK_OK(ht_forward(self, call, &retried, ht_msg_variant(msg), NULL, 0));
+    ht_set_background(self, false);
+    has_forwarded = true;
+    return HT_OK;
+}
+
+TEST(test_a_forwarded_background_poll_is_not_waited_for)
+{
+    static const ht_behavior front = {.handle = forward_poll};
+    ht_dest to = {
+        .node = "server@localhost", .name = "front", .timeout_ms = HT_INFINITE};
+
+    start(PATIENCE_MS);
+    (void)echo_spawn(client, &far_echo);
+    CHECK_OK(ht_spawn(
+        server, &(ht_actor_spec){.name = "front", .behavior = &front}, NULL));
+    CHECK_OK(ht_spawn(client, &(ht_actor_spec){.behavior = &poller, .arg = &to},
+                      NULL));
+    WAIT_FOR(has_forwarded);
+    CHECK_OK(ht_node_drain(server, 0));
+}
+
 CHECK_MAIN(NULL, teardown)
