@@ -114,6 +114,7 @@ void hti_cast_missed(ht_node *node, const struct hti_view *view)
 
 void hti_log_unsent(ht_node *node, const char *peer, const char *what)
 {
+    node->has_failed_drain = true;
     hti_log(&node->log, HT_LOG_WARN, "HT-NODE-CUT",
             "peer=\"%s\" text=\"the node ends while messages are waiting for "
             "%s; send them before the drain, or use calls\"",
