@@ -198,4 +198,48 @@ TEST(test_a_forwarded_background_poll_is_not_waited_for)
     CHECK_OK(ht_node_drain(server, 0));
 }
 
+/* ---- an attached thread frees the node ---------------------------------- */
+
+static atomic_uint jobs_done;
+
+/* Holds up the first job until the node has started to stop. */
+static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    WAIT_FOR(log_has(&lines, "HT-NODE-LEAVES"));
+    jobs_done++;
+    return HT_OK;
+}
+
+TEST(test_a_worker_that_is_linked_to_the_thread_finishes)
+{
+    static const ht_behavior behavior = {.handle = work};
+    ht_actor *self;
+    ht_ref worker;
+
+    start(PATIENCE_MS);
+    CHECK_OK(ht_attach(server, NULL, &self));
+    CHECK_OK(
+        ht_spawn(server, &(ht_actor_spec){.behavior = &behavior}, &worker));
+    CHECK_OK(ht_link(self, worker));
+    for (unsigned i = 0; i < 100; i++) {
+        CHECK_OK(ht_cast(server, worker, "Job", NULL, 0));
+    }
+    free_server();
+    ht_detach(self);
+    assert_int_equal(jobs_done, 100);
+}
+
+TEST(test_the_unread_messages_of_the_thread_are_not_waited_for)
+{
+    ht_actor *self;
+
+    start(PATIENCE_MS);
+    CHECK_OK(ht_attach(server, NULL, &self));
+    CHECK_OK(ht_cast(server, ht_self(self), "Unread", NULL, 0));
+    free_server();
+    ht_detach(self);
+    CHECK(!log_has(&lines, "HT-NODE-DRAINED"));
+}
+
 CHECK_MAIN(NULL, teardown)
