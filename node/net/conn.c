@@ -305,11 +305,14 @@ static bool is_reset(int fd)
  * the peer sends to a closed socket, or has sent data that we did not read, the
  * connection is reset and our kernel discards whatever it has not delivered.
  * Returns false if the wait timed out with bytes still unacknowledged.  A peer
- * that stalls is given up soon, unless an orderly stop has casts for it. */
+ * that stalls is given up soon, unless the drain has succeeded and we have
+ * casts for that peer. */
 static bool linger(const struct hti_conn *conn, bool has_casts)
 {
-    const uint64_t stall_ns =
-        has_casts && conn->server->left_ms != 0 ? UINT64_MAX : LINGER_STALL_NS;
+    const uint64_t stall_ns = has_casts && conn->server->left_ms != 0 &&
+                                      !conn->server->node->has_failed_drain
+                                  ? UINT64_MAX
+                                  : LINGER_STALL_NS;
     const struct timespec pause = {.tv_nsec = 200000};
     uint64_t until_ns = atomic_load(&conn->server->linger_until_ns);
     uint64_t moved_ns = hti_clock_ns(), now_ns;
