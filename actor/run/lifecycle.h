@@ -56,6 +56,15 @@ static inline void hti_actor_set_busy(ht_actor *self, bool on)
 {
     atomic_store_explicit(&self->busy, on, memory_order_relaxed);
 }
+/* Marks `self` as busy, and records how many casts it has passed on, for the
+ * log of a stop that cuts them.  `busy` holds that count plus one, and
+ * saturates. */
+static inline void hti_actor_set_busy_with(ht_actor *self, unsigned casts)
+{
+    atomic_store_explicit(&self->busy,
+                          (uint8_t)(casts < UINT8_MAX ? casts + 1 : UINT8_MAX),
+                          memory_order_relaxed);
+}
 /* Ends the actor, running its terminate callback.  See exit.c for the steps.
  * Only the actor's runner may call this. */
 void hti_actor_end(ht_actor *actor, const ht_exit *why);

@@ -146,7 +146,8 @@ class Subprocess(Case):
         parent.terminate()
         self.assertEqual(await parent.wait(), 0)
         log = (work / "log").read_text()
-        self.assertRegex(log, r"HT-NODE-CUT .* pid=\d+ messages=3")
+        [cut] = [line for line in log.splitlines() if "HT-NODE-CUT" in line]
+        self.assertRegex(cut, r"pid=\d+ messages=3")
         self.assertNotIn("HT-SUBPROCESS-KILLED", log)
 
     async def test_restarts_and_upgrades(self):
