@@ -82,6 +82,29 @@ TEST(test_a_name_that_is_spelt_out_will_be_back)
     assert_int_equal(handled, 1);
 }
 
+/* A closed node refuses calls while its singleton still holds the name. */
+TEST(test_a_holder_on_a_closed_node_will_be_back)
+{
+    ht_config config = node_config("far", HT_ENCRYPT_NONE, &gate.log);
+    char address[64];
+    ht_node *far;
+    ht_ref leader;
+
+    START(HOLDER("leader"));
+    far = node_start(&config);
+    CHECK_OK(ht_spawn(far, &(ht_actor_spec){.behavior = &behavior}, &leader));
+    CHECK_OK(ht_group_join(far, HT_GLOBAL_SCOPE, "leader", leader));
+    CHECK_OK(ht_connect_wait(gate.node, node_address(far, address), NULL));
+    assert_int_equal(post("/call/global:leader/Ask"), 200);
+    CHECK_OK(ht_node_drain(far, PATIENCE_MS));
+    CHECK(ht_is_alive(far, leader));
+    assert_int_equal(post("/call/global:leader/Ask"), 503);
+    assert_non_null(strstr(answer, "Retry-After"));
+    assert_int_equal(post("/cast/global:leader/Tell"), 503);
+    assert_int_equal(handled, 1);
+    ht_node_free(far);
+}
+
 TEST(test_a_repetition_by_websocket_reaches_the_next_holder)
 {
     static const char call[] =
