@@ -52,6 +52,16 @@ static ht_err offer(ht_node *node, FILE *file)
     return ht_spawn(node, &pool, NULL);
 }
 
+/* Serves the file until SIGTERM or SIGINT, and then kills the senders.  The
+ * node would otherwise wait for the downloads, although they can be resumed. */
+static ht_err serve(ht_node *node)
+{
+    ht_err err = ht_node_run(node);
+
+    ht_kill(node, ht_whereis(node, "download"));
+    return err;
+}
+
 /* ---- the client --------------------------------------------------------- */
 
 /* Downloads the file from offset *at into `copy`, advancing *at as data
@@ -122,7 +132,7 @@ int main(int argc, char **argv)
     if (!err)
         err = offers ? offer(node, file) : ht_connect_wait(node, argv[2], NULL);
     if (!err)
-        err = offers ? ht_node_run(node) : fetch(node, file);
+        err = offers ? serve(node) : fetch(node, file);
     if (err)
         fprintf(stderr, "download: %s: %s\n", ht_strerror(err),
                 ht_start_error());

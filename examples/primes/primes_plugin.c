@@ -3,6 +3,7 @@
  * a front end named "primes" that forwards calls to the workers on all nodes.
  * See README.md. */
 #include <hardtack/plugin.h>
+#include <hardtack/stop.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -123,6 +124,9 @@ static ht_err worker_init(ht_actor *self, void *arg)
     (void)arg;
     if (err)
         return err;
+    /* Only List stays open, for as long as its reader likes.  A stopping node
+     * need not wait for that, because the reader resumes on another node. */
+    ht_set_background(self, true);
     ht_set_state(self, calloc(1, sizeof(struct worker)));
     return ht_state(self) != NULL ? HT_OK : HT_ENOMEM;
 }
@@ -145,7 +149,8 @@ static ht_dest to_workers(void)
                      .breaker = ht_state(ht_current())};
 }
 
-/* Forwards a List call to a worker. */
+/* Forwards a List call to a worker.  A stopping node waits for the calls that
+ * it has forwarded, so we mark this one as background work. */
 static void front__list(Primes__Primes_Service *service,
                         const Primes__Range *in,
                         Primes__Number_Closure reply,
@@ -154,7 +159,9 @@ static void front__list(Primes__Primes_Service *service,
     const ht_dest to = to_workers();
 
     (void)service;
+    ht_set_background(ht_current(), true);
     primes__primes__list__forward(&to, in, reply, call);
+    ht_set_background(ht_current(), false);
 }
 
 /* Forwards a Count call, using the range as the routing key.  A repeated
