@@ -30,15 +30,16 @@ static void drain_and_free(ht_node *node)
 
 /* ---- blocking jobs ------------------------------------------------------ */
 
-enum { JOBS = 3 };
+static unsigned jobs;
+static const char *awaited_line;
+static atomic_uint started;
 
-static atomic_uint finished;
-
+/* Occupies the pool's only thread until the stop has logged. */
 static void job(void *arg)
 {
     (void)arg;
-    (void)usleep(50000);
-    finished++;
+    started++;
+    WAIT_FOR(log_has(&lines, awaited_line));
 }
 
 static void job_done(ht_actor *self, void *arg)
@@ -49,28 +50,66 @@ static void job_done(ht_actor *self, void *arg)
 static ht_err start_jobs(ht_actor *self, void *arg)
 {
     (void)arg;
-    for (unsigned i = 0; i < JOBS; i++) {
+    for (unsigned i = 0; i < jobs; i++) {
         CHECK_OK(ht_block(self, job, job_done, NULL, NULL));
     }
     return HT_OK;
 }
 
-TEST(test_the_jobs_of_init_are_finished)
+/* The jobs get a fifth of drain_ms. */
+static void
+start_with_jobs_of_init(unsigned count, const char *line, uint32_t drain_ms)
 {
     static const ht_behavior behavior = {.init = start_jobs};
     ht_config config = node_config("near", HT_ENCRYPT_NONE, &lines);
 
+    jobs = count;
+    awaited_line = line;
+    started = 0;
     config.pool_threads = 1;
+    config.drain_ms = drain_ms;
     near = node_start(&config);
     spawn(near, &behavior);
+    WAIT_FOR(started == 1);
+}
+
+static void log_step(ht_node *node, ht_stop_step step, uint32_t ms, void *arg)
+{
+    (void)ms, (void)arg;
+    if (step == HT_STOP_RELEASE) {
+        ht_node_log(node, HT_LOG_INFO, "RELEASED", "%s", "");
+    }
+}
+
+/* The first job returns only after the drain has finished all other work. */
+TEST(test_the_jobs_of_init_are_finished)
+{
+    start_with_jobs_of_init(3, "RELEASED", 5 * PATIENCE_MS);
+    CHECK_OK(ht_stop_hook_add(near, log_step, NULL));
     drain_and_free(near);
-    assert_int_equal(finished, JOBS);
+    assert_int_equal(started, 3);
+    CHECK(!log_has(&lines, "HT-NODE-CUT"));
+    CHECK(!log_has(&lines, "HT-NODE-UNAWAITED"));
+}
+
+TEST(test_jobs_that_never_start_get_a_warning)
+{
+    start_with_jobs_of_init(3, "HT-NODE-CUT", 500);
+    drain_and_free(near);
+    assert_int_equal(started, 1);
+    CHECK(log_has(&lines, "HT-NODE-CUT jobs=2 "));
+}
+
+TEST(test_a_running_job_is_only_unawaited)
+{
+    start_with_jobs_of_init(1, "HT-NODE-UNAWAITED name=\"worker\"", 500);
+    drain_and_free(near);
     CHECK(!log_has(&lines, "HT-NODE-CUT"));
 }
 
 /* ---- casts to another node ---------------------------------------------- */
 
-enum { LAST_CASTS = 800, ATTEMPTS = 20, LARGE_MESSAGES = 24 };
+enum { LAST_CASTS = 800, LARGE_MESSAGES = 24 };
 
 static atomic_uint received;
 static const char payload[1 << 20];
@@ -102,7 +141,7 @@ static void start_both(ht_node **polled)
         ht_node **node = i == 0 ? &near : &far;
 
         config = node_config(i == 0 ? "near" : "far", HT_ENCRYPT_NONE, &lines);
-        config.silence_ms = PATIENCE_MS;
+        config.silence_ms = config.drain_ms = PATIENCE_MS;
         config.outbox_bytes_max = 2 * sizeof(payload) * LARGE_MESSAGES;
         config.single_threaded = node == polled;
         config.threads = node == polled ? 0 : 2;
@@ -126,23 +165,17 @@ static void send_last_casts(ht_actor *self, const ht_exit *why)
     }
 }
 
-/* The last flush has only half a second, which a loaded machine can miss.  So
- * the stop is repeated, and each loss must at least be logged. */
 TEST(test_the_casts_of_terminate_reach_a_slow_receiver)
 {
     static const ht_behavior behavior = {.terminate = send_last_casts};
 
-    received = 0;
-    for (unsigned i = 0; received < LAST_CASTS; i++) {
-        CHECK(i < ATTEMPTS);
-        log_fini(&lines);
-        start_both(&near);
-        spawn(near, &behavior);
-        drain_and_free(near);
-        WAIT_FOR(ready_peers(far) == 0);
-        drain_and_free(far);
-        CHECK(received == LAST_CASTS || log_has(&lines, "HT-NODE-CUT"));
-    }
+    start_both(&near);
+    spawn(near, &behavior);
+    drain_and_free(near);
+    WAIT_FOR(ready_peers(far) == 0);
+    drain_and_free(far);
+    assert_int_equal(received, LAST_CASTS);
+    CHECK(!log_has(&lines, "HT-NODE-CUT"));
 }
 
 static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
