@@ -19,8 +19,6 @@ stops_cells.txt lists the cells.  A cell is named FRONT-WORKER-KIND-BACK-TRAFFIC
            work of an unrelated actor: poll (an open call), errand (a call that its handler has begun) or busy (messages).  With restless,
            the pipeline and such a busy actor run in a subprocess.
 
-A singleton or remote child whose workers are in a subprocess can lose jobs in silence (docs/limits.md).  The cells avoid that case.
-
 `pytest -s` shows the counts of each cell, how long its stop took, and its slowest call.  tests/sim/test_closing.c checks such times.
 """
 import functools
