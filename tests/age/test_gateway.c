@@ -312,7 +312,7 @@ TEST(test_an_open_call_does_not_keep_its_json)
     is_done = true;
     pthread_join(driver, NULL);
     ht_gateway_free(gate.gateway);
-    ht_node_free(gate.node);
+    node_abandon(gate.node);
     assert_in_range(after, 0, before + OPEN_CALLS * PAYLOAD_BYTES / 4);
 }
 

@@ -97,8 +97,8 @@ static void meet(ht_encryption encryption, bool hidden)
         assert_int_equal(
             ht_group_members(peer, NULL, numbered("room", i), NULL, 0), USERS);
     }
-    ht_node_free(peer);
-    ht_node_free(hub);
+    node_abandon(peer);
+    node_abandon(hub);
     log_fini(&log);
 }
 

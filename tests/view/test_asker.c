@@ -127,6 +127,7 @@ TEST(test_only_so_many_calls_are_in_progress)
         CHECK_OK(ht_node_poll(node, 10));
     }
     CHECK(!has_ended);
+    (void)ht_node_drain(node, 1); /* Do not wait for the held calls. */
     ht_node_free(node);
     htv_asker_free(asker);
 }
