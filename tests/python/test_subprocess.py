@@ -101,6 +101,44 @@ async def main():
 
 asyncio.run(main())
 """
+LISTENER = """
+import asyncio, contextlib, hardtack
+
+class Relay(hardtack.Actor):
+    @hardtack.cast
+    async def listen(self) -> None:
+        with contextlib.suppress(hardtack.Closed):
+            async for _ in self.node.follow("relays"):
+                open("listens", "w").close()
+
+async def main():
+    async with hardtack.Node() as node:
+        node.spawn(Relay(), name="relay", groups=["relays"])
+        await node.serve()
+
+asyncio.run(main())
+"""
+STUCK = """
+import asyncio, hardtack
+
+class Stuck(hardtack.Actor):
+    @hardtack.cast
+    async def hang(self) -> None:
+        open("hangs", "w").close()
+        await asyncio.Event().wait()
+
+class Tidy(hardtack.Actor):
+    async def on_stop(self) -> None:
+        open("tidied", "w").close()
+
+async def main():
+    async with hardtack.Node() as node:
+        node.spawn(Tidy())
+        node.spawn(Stuck(), name="stuck", groups=["stuck"])
+        await node.serve()
+
+asyncio.run(main())
+"""
 CONFIGURATION = """
 [listen here]
 address = 127.0.0.1
@@ -149,6 +187,26 @@ class Subprocess(Case):
         [cut] = [line for line in log.splitlines() if "HT-NODE-CUT" in line]
         self.assertRegex(cut, r"pid=\d+ messages=3")
         self.assertNotIn("HT-SUBPROCESS-KILLED", log)
+
+    async def test_a_stop_ends_the_iterators_before_it_waits(self):
+        work = folder()
+        parent, node = await self.start(work, LISTENER)
+        await until(lambda: node.members("relays"))
+        await node.actor("relay", timeout=PATIENCE).Listen.cast()
+        await until((work / "listens").exists)
+        parent.terminate()
+        self.assertEqual(await parent.wait(), 0)
+        self.assertNotRegex((work / "log").read_text(), "HT-NODE-CUT|HT_ETIMEDOUT")
+
+    async def test_a_cut_leaves_time_for_the_stop_hooks(self):
+        work = folder()
+        parent, node = await self.start(work, STUCK, "[limits]\ndrain = 10s\n")
+        await until(lambda: node.members("stuck"))
+        await node.actor("stuck", timeout=PATIENCE).Hang.cast()
+        await until((work / "hangs").exists)
+        parent.terminate()
+        self.assertEqual(await parent.wait(), 0)
+        self.assertTrue((work / "tidied").exists(), (work / "log").read_text())
 
     async def test_restarts_and_upgrades(self):
         work = folder()

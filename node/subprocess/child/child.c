@@ -188,9 +188,14 @@ ht_err hti_child_meet(const ht_config *given, struct hti_child **ret_child)
 
 static void on_record(void *arg, uint32_t kind, ht_bytes data)
 {
-    (void)arg;
+    struct hti_child *child = arg;
+    uint32_t left_ms;
+
     if (kind == HTI_RECORD_LOG_LEVEL && data.len == 1) {
         hti_tell_set_log_level(*(const uint8_t *)data.data);
+    } else if (kind == HTI_RECORD_TIME_LEFT && data.len == sizeof(left_ms)) {
+        memcpy(&left_ms, data.data, sizeof(left_ms));
+        child->killed_at_ms = ht_now_ms(child->node) + left_ms;
     }
 }
 
@@ -219,6 +224,7 @@ ht_err hti_child_join(struct hti_child *child, struct hti_server *server)
         .record = on_record, .lost = on_lost, .leaves = on_leave};
     ht_err err = hti_guard_start(server, &child->launch_params, &child->guard);
 
+    child->node = server->node;
     return err == HT_OK ? hti_parent_join(child->parent, server, &ops, child)
                         : err;
 }

@@ -19,6 +19,9 @@ struct hti_child {
     const char *texts[HTI_LAUNCH_PARAMS_TEXTS];
     char name[HTI_NAME_BYTES_MAX + 1]; /* the parent's name, split at the @ */
     ht_config config;                  /* used to start the node */
+    ht_node *node;                     /* NULL until hti_child_join() */
+    /* When the stopping parent will kill this process, or 0 if not known. */
+    _Atomic uint64_t killed_at_ms;
 };
 
 /* Returns whether the next node to be started will run as a subprocess. */
@@ -34,7 +37,7 @@ HT_MUSTUSE ht_err hti_child_meet(const ht_config *given,
  * after the cluster has been created, but before any loops or actors run. */
 HT_MUSTUSE ht_err hti_child_join(struct hti_child *child,
                                  struct hti_server *server);
-/* Called on an event loop when the parent's node starts to stop, or NULL. */
+/* Called on an event loop like hti_uplink_ops.leaves(), or NULL. */
 extern _Atomic(void (*)(void)) hti_child_on_leave;
 /* Flushes pending records to the parent.  Call this after the actors have
  * ended, while the loops are still running. */

@@ -56,6 +56,9 @@ enum hti_launch_params_text {
 /* The kind of record that the parent sends with hti_child_process_send() to
  * change the log level.  Its payload is one byte, the new level. */
 #define HTI_RECORD_LOG_LEVEL 1
+/* The kind of record that tells a process when its stopping node will kill it.
+ * Its payload is a uint32_t, the milliseconds until then. */
+#define HTI_RECORD_TIME_LEFT 2
 
 /* The reasons why a process can end. */
 enum hti_cause {
