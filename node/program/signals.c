@@ -197,7 +197,8 @@ int hti_program_next_signal(struct hti_program *program, uint32_t timeout_ms)
              : s->leaves  ? HTI_SIGNAL_LEAVES
              : s->reload  ? SIGHUP
                           : 0;
-    s->reload = s->leaves = false;
+    s->reload &= number == HTI_SIGNAL_LEAVES;
+    s->leaves = false;
     pthread_mutex_unlock(&s->lock);
     return number;
 }
