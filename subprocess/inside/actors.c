@@ -15,6 +15,7 @@
 #include "actor/run/adjust.h"
 #include "actor/run/work.h"
 #include "actor/state/slot.h"
+#include "actor/supervise/retire.h"
 #include "subprocess/inside/state.h"
 
 /* Returns the number by which the parent knows a service, and sends its
@@ -159,13 +160,54 @@ void hti_uplink_release(struct hti_uplink *uplink, uint64_t pid)
     }
 }
 
+/* Returns whether the actor has accepted work.  The calls and jobs of its init
+ * and timers do not count, because they may be endless. */
+static bool has_work(const ht_actor *a)
+{
+    return (hti_slot_work(a) & ~HTI_WORK_OWN) != 0 || (a->busy && a->pid != 0);
+}
+
+/* Returns whether the actor `pid` was spawned with a link by `ancestor`, or by
+ * another such descendant. */
+static bool descends_from(ht_node *node, uint64_t pid, uint64_t ancestor)
+{
+    ht_actor *a;
+
+    while (pid != ancestor && (a = hti_actor_lock(node, pid)) != NULL) {
+        pid = a->parent;
+        hti_actor_unlock(a);
+    }
+    return pid == ancestor;
+}
+
+static bool has_busy_descendant(ht_node *node, uint64_t pid)
+{
+    const ht_actor *a;
+
+    for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
+        if (has_work(a) && descends_from(node, a->pid, pid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* During a rollover, the parent repeats its request until the child has ended.
+ * The child's linked workers would end with it, so they must be idle too.  We
+ * then look at the child again, since a worker may just have reported to it.
+ *
+ * Once the parent has waited for the whole process, it asks only once. */
 void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
 {
-    const ht_actor *a = hti_actor_find(uplink->node, pid);
+    ht_node *node = uplink->node;
+    const ht_actor *a = hti_actor_find(node, pid);
 
-    if (a != NULL && hti_slot_work(a) == 0 && !a->busy) {
-        (void)hti_actor_control(uplink->node, pid, HTI_CONTROL_STOP,
-                                HT_EXIT_SHUTDOWN, HTI_NODE_STOPS);
+    if (a != NULL && !has_work(a) &&
+        (node->retires || (!has_busy_descendant(node, pid) && !has_work(a)))) {
+        (void)hti_actor_control(node, pid, HTI_CONTROL_STOP, HT_EXIT_SHUTDOWN,
+                                HTI_NODE_STOPS);
+    } else if (node->retires) {
+        (void)!hti_retire_child(node, pid);
     }
 }
 

@@ -230,8 +230,15 @@ static void tell_leaves(const struct hti_uplink *uplink)
     }
 }
 
-/* Follows the progress of the node's drain, and tells the parent whether this
- * process has work. */
+static void log_cut(ht_node *node)
+{
+    hti_work_log_cut(node, HTI_WORK_ANY);
+    hti_log(&node->log, HT_LOG_ERROR, "HT-NODE-DRAINED", "err=%s",
+            ht_errname(HT_ETIMEDOUT));
+}
+
+/* Follows the progress of the node's drain or of an upgrade, and tells the
+ * parent whether this process has work. */
 static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
 {
     ht_node *node = uplink->node;
@@ -242,6 +249,13 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
         node->drains_until_ms =
             r->number != HT_INFINITE ? now_ms + r->number : 0;
         node->skips_ticks = (r->flags & HTI_STOP_SKIPS) != 0;
+        if ((r->flags & HTI_STOP_CUTS) != 0) {
+            log_cut(node);
+        }
+        if ((r->flags & HTI_STOP_REPLACED) != 0 && !uplink->is_replaced) {
+            uplink->is_replaced = true;
+            tell_leaves(uplink);
+        }
         if ((r->flags & HTI_STOP_RETIRES) != 0 &&
             !atomic_exchange(&node->retires, true)) {
             tell_leaves(uplink);

@@ -21,6 +21,7 @@ struct hti_child_process_config {
     struct hti_courier courier; /* not used after finish() */
     uint64_t incarnation;
     ht_bytes settings;
+    uint32_t drain_ms; /* the `drain` setting; 0 selects its default */
 };
 
 /* Returns the node that a subprocess belongs to. */

@@ -22,6 +22,8 @@
 /* The polling interval of a process proxy that is waiting for its mailbox to
  * empty. */
 #define LOOK_MS 1
+/* How often the keeper of a mover checks whether it is still needed. */
+#define KEEPER_LOOK_MS 10
 
 /* A letter that keeps messages in order when one process proxy replaces
  * another.  It is sent to the old proxy, which passes it on to the successor
@@ -91,6 +93,39 @@ static void bounce_all(ht_node *node, struct hti_messages *list)
     }
 }
 
+/* Fails a held call and frees it.  The caller learns that no actor has seen the
+ * call, so that it can safely retry. */
+static void refuse_call(ht_node *node, ht_msg *msg)
+{
+    struct hti_origin *origin = &msg->call->origin;
+    struct hti_flight *flight =
+        origin->node == 0 ? hti_flight_find(node, origin->tag) : NULL;
+
+    if (origin->node != 0) {
+        origin->refused = true;
+        hti_origin_answer(node, origin, HT_ENOPROC, "", (ht_bytes){0});
+    } else if (flight != NULL && hti_flight_claim(flight, origin->tag)) {
+        flight->refused = true;
+        (void)hti_flight_finish(flight, HT_ENOPROC, (ht_bytes){0},
+                                (ht_bytes){0}, NULL);
+    }
+    ht_msg_free(msg);
+}
+
+/* Bounces the messages that were held for a mover (closing.c) in vain. */
+static void refuse_all(ht_node *node, struct hti_messages *list)
+{
+    ht_msg *msg;
+
+    while ((msg = shift(list)) != NULL) {
+        if (msg->call != NULL) {
+            refuse_call(node, msg);
+        } else {
+            hti_msg_bounce(node, msg, HT_ENOPROC);
+        }
+    }
+}
+
 /* ---- forwarding messages ------------------------------------------------- */
 
 /* Returns whether the proxy must hold its messages instead of forwarding them.
@@ -130,9 +165,17 @@ static void forward_message(ht_actor *self, ht_msg *msg)
 void hti_process_proxy_take(ht_actor *self, ht_msg *msg)
 {
     struct hti_process_proxy *s = self->state;
+    bool holds = s->held.first != NULL || must_hold(s);
 
     hti_mailbox_recharge(self, msg);
-    if (s->held.first != NULL || must_hold(s)) {
+    if (msg->call == NULL) {
+        atomic_store_explicit(&s->has_casts, true, memory_order_relaxed);
+    }
+    if (s->closure != HTI_CLOSURE_NONE && !must_hold(s)) {
+        holds = hti_closing_holds(s, msg);
+        s->closed_out += holds;
+    }
+    if (holds) {
         join(&s->held, &(struct hti_messages){msg, msg, load_of(msg)});
     } else {
         forward_message(self, msg);
@@ -167,6 +210,7 @@ static void drop_at_successor(void *letter)
 }
 
 static void pass_drain(ht_actor *self);
+static void schedule_poll(ht_actor *self, uint32_t ms);
 
 void hti_process_proxy_wake_restored(struct hti_process_proxy *s)
 {
@@ -196,6 +240,9 @@ static ht_err on_inheritance(ht_actor *self, void *letter)
     }
     if (s->waits == 0) {
         hti_process_proxy_wake_restored(s);
+    }
+    if (s->keeps_until_ms != 0) {
+        schedule_poll(self, KEEPER_LOOK_MS);
     }
     pass_drain(self);
     return HT_OK;
@@ -402,6 +449,9 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         s->has_timer = false;
         if (s->process != NULL && s->process->agent.pid == s->pid) {
             step(self);
+        } else if (s->keeps_until_ms != 0 && s->exit_letter == NULL &&
+                   hti_closing_keep(s)) {
+            schedule_poll(self, KEEPER_LOOK_MS);
         } else {
             settle(self);
         }
@@ -519,6 +569,9 @@ static void terminate(ht_actor *self, const ht_exit *why)
     (void)why;
     release_successors(self);
     hti_mailbox_discharge(self, s->held.load);
+    if (s->closure != HTI_CLOSURE_NONE || s->keeps_until_ms != 0) {
+        refuse_all(self->node, &s->held);
+    }
     bounce_all(self->node, &s->held);
     hti_held_send_all(s);
     if (s->process != NULL) {

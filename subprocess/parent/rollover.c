@@ -9,12 +9,8 @@
  * the old process.  The last member of a group stays until a replacement has
  * joined.
  *
- * A group that had only one member is unavoidably empty while that member
- * restarts, so the member stays in the group until it is stopped.
- *
- * A named child keeps serving until the whole process is idle.  The peers are
- * then told that the name is gone, and the child is stopped once their
- * in-flight casts have arrived. */
+ * A child that no other member can stand in for is left to closing.c.  That is
+ * the only member of its groups, or a child without groups. */
 #include "actor/groups/guests.h"
 #include "actor/registry/directory.h"
 #include "subprocess/parent/state.h"
@@ -22,9 +18,6 @@
 /* The longest that a supervised child of the old process stays in its groups
  * after an upgrade, since its replacement may never appear. */
 #define STAY_MS_MAX 5000
-/* How long to wait for an unresponsive peer after hiding the children's names.
- * This limits the time for which the names are unavailable. */
-#define SILENCE_MS 200
 
 /* Returns whether the actor's supervisor is outside its process, and so will
  * have to restart it after an upgrade.  Actors whose state was carried over are
@@ -43,6 +36,25 @@ static struct hti_dir_member *groups_of(ht_node *node, uint64_t pid)
         hti_dir_actor_find(node->directory, (ht_ref){node->local_handle, pid});
 
     return actor != NULL ? LIST_FIRST(&actor->members) : NULL;
+}
+
+static bool has_other_members(ht_node *node,
+                              const struct hti_dir_member *member)
+{
+    return hti_dir_group_count(node->directory, member->key.group) > 1 &&
+           !hti_marks_guests(member->key.group->key);
+}
+
+/* Returns whether the rollover of a child can start.  A process of release
+ * 0.12.0 cannot be closed, so there a group's only member rolls over too. */
+static bool can_start(const struct hti_process_proxy *s,
+                      const struct hti_dir_member *member)
+{
+    while (member != NULL && hti_closing_applies(s) &&
+           !has_other_members(s->process->node, member)) {
+        member = LIST_NEXT(member, of_actor);
+    }
+    return member != NULL;
 }
 
 /* Removes a child from a group that has other members.  If the only member left
@@ -69,15 +81,14 @@ static void leave_group(struct hti_child_process *process,
 
 /* Removes a child from the groups that can do without it, or from all groups if
  * is_late is set.  Then marks it to be stopped, unless it must stay as a
- * group's last member.  Does nothing for a child that had no groups to begin
- * with. */
+ * group's last member.  */
 static void roll_over_child(struct hti_child_process *process,
                             struct hti_process_proxy *s,
                             bool is_late)
 {
     struct hti_dir_member *member = groups_of(process->node, s->pid), *next;
 
-    if (member == NULL && s->rollover == HTI_ROLLOVER_NONE) {
+    if (s->rollover == HTI_ROLLOVER_NONE && !can_start(s, member)) {
         return;
     }
     if (is_late) {
@@ -87,9 +98,7 @@ static void roll_over_child(struct hti_child_process *process,
     }
     for (; member != NULL; member = next) {
         next = LIST_NEXT(member, of_actor);
-        if (hti_dir_group_count(process->node->directory, member->key.group) >
-                1 &&
-            !hti_marks_guests(member->key.group->key)) {
+        if (has_other_members(process->node, member)) {
             leave_group(process, member);
         }
     }
@@ -130,46 +139,4 @@ void hti_rollover_step(struct hti_child_process *process)
                         now_ms >= process->retired_ms + STAY_MS_MAX);
     }
     hti_unlock(&dir->lock);
-}
-
-static bool is_named_child(ht_node *node, const struct hti_process_proxy *s)
-{
-    char name[HTI_NAME_BYTES_MAX + 1];
-
-    return s->is_far_child && !s->ended &&
-           hti_directory_name(node->directory, s->pid, name)[0] != '\0';
-}
-
-bool hti_rollover_finish(struct hti_child_process *process)
-{
-    ht_node *node = process->node;
-    struct hti_flush *flush = &process->rollover_flush;
-    bool has_named = false;
-    struct hti_process_proxy *s;
-
-    if (!process->replaced || node->remote == NULL ||
-        node->remote->flush == NULL) {
-        return true;
-    }
-    for (s = process->process_proxies; s != NULL; s = s->hh.next) {
-        if (is_named_child(node, s)) {
-            has_named = true;
-            if (flush->round == 0) {
-                hti_directory_hide_names(node->directory, s->pid);
-                *flush = (struct hti_flush){.told_ms = ht_now_ms(node),
-                                            .silence_ms = SILENCE_MS};
-            }
-        }
-    }
-    if (has_named && !node->remote->flush(node->remote_arg, flush)) {
-        return false;
-    }
-    for (s = process->process_proxies; s != NULL; s = s->hh.next) {
-        if (is_named_child(node, s) && s->actor->load == 0) {
-            (void)hti_wire_send(
-                &process->wire,
-                &(struct hti_record){.kind = HTI_RECORD_RETIRE, .pid = s->pid});
-        }
-    }
-    return true;
 }

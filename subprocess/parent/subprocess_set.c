@@ -5,6 +5,7 @@
  * replaced actor's successor. */
 #include <stdlib.h>
 
+#include "actor/run/work.h"
 #include "subprocess/parent/state.h"
 
 /* The maximum number of redirected pids.  Beyond this, the oldest is
@@ -96,32 +97,58 @@ on_call_changed(void *arg, uint64_t peer, const struct hti_signal *s)
     pthread_mutex_unlock(&subprocess_set->lock);
 }
 
-/* Returns whether the process is known to be idle, and asks it if not.
- *
- * The question follows all messages that we have sent to the process, and the
- * answer follows all that it has sent to us.  An answer stays valid until we
- * send it another message, so the id includes the number of messages so far.
- * For a process that cannot be asked, only the open calls are known. */
-static bool is_idle(struct hti_child_process *process, unsigned kinds)
+/* Returns an HTI_RECORD_WORK without its id. */
+static struct hti_record
+question_of(ht_node *node, unsigned kinds, unsigned flags)
 {
-    ht_node *node = process->node;
     uint64_t now_ms = ht_now_ms(node), until_ms = node->drains_until_ms;
-    struct hti_record question = {
+
+    return (struct hti_record){
         .kind = HTI_RECORD_WORK,
-        .flags = (node->is_closed ? HTI_STOP_CLOSED : 0) |
-                 (node->retires ? HTI_STOP_RETIRES : 0) |
-                 (node->skips_ticks ? HTI_STOP_SKIPS : 0),
+        .flags = (uint16_t)(flags | (node->is_closed ? HTI_STOP_CLOSED : 0) |
+                            (node->retires ? HTI_STOP_RETIRES : 0) |
+                            (node->skips_ticks ? HTI_STOP_SKIPS : 0)),
         .code = kinds,
         .number = until_ms == 0        ? HT_INFINITE
                   : until_ms <= now_ms ? 0
                                        : (uint32_t)(until_ms - now_ms)};
+}
+
+void hti_child_process_tell_step(struct hti_child_process *process,
+                                 unsigned flags)
+{
+    struct hti_record question =
+        question_of(process->node, HTI_WORK_ANY, flags);
+
+    question.id = UINT64_MAX;
+    if (process->level >= HTI_LEVEL_OF_WORK) {
+        (void)hti_wire_send(&process->wire, &question);
+    }
+}
+
+/* The question follows all messages that we have sent to the process, and the
+ * answer follows all that it has sent to us.  An answer stays valid until we
+ * send it another message or the step changes, so the id includes the number of
+ * messages so far and the flags.  In an upgrade, only casts and calls count,
+ * since the replies to a poller keep coming.  None count in the steps that let
+ * timers tick, which only look for a quiet moment.
+ *
+ * For a process that cannot be asked, only the open calls are known. */
+bool hti_child_process_is_idle(struct hti_child_process *process,
+                               unsigned kinds,
+                               unsigned flags)
+{
+    struct hti_record question = question_of(process->node, kinds, flags);
 
     if (process->level < HTI_LEVEL_OF_WORK) {
         return process->awaited_count == 0;
     }
     pthread_mutex_lock(&process->wire.lock);
-    question.id = process->wire.messages << 16 | kinds;
+    question.id = (flags & HTI_STOP_REPLACED) == 0 ? process->wire.messages
+                  : (flags & HTI_STOP_SKIPS) != 0  ? process->wire.requests
+                                                   : 0;
     pthread_mutex_unlock(&process->wire.lock);
+    question.id = (question.id << 8 | question.flags) << 16 | kinds;
     if (process->idle_id == question.id) {
         return process->backlog_bytes == 0;
     }
@@ -143,7 +170,8 @@ static bool are_idle(void *arg, unsigned kinds, bool is_first)
         if (is_first) {
             process->idle_id = 0;
         }
-        are &= kinds != 0 ? is_idle(process, kinds) : process->unconfirmed == 0;
+        are &= kinds != 0 ? hti_child_process_is_idle(process, kinds, 0)
+                          : process->unconfirmed == 0;
     }
     pthread_mutex_unlock(&subprocess_set->lock);
     return are;

@@ -150,7 +150,7 @@ enum hti_record_kind {
     HTI_RECORD_RETIRE,
     /* To the parent: invokes hti_remote_ops.want_links(). */
     HTI_RECORD_WANT_LINKS,
-    /* From the parent, whose node is stopping: does the process have work of
+    /* From the parent, in a stop or an upgrade: does the process have work of
      * the HTI_WORK_* kinds in `code`?  The node's drain has `number`
      * milliseconds left, and the flags are HTI_STOP_*.  If `code` and `id` are
      * 0, the parent only wants to know that its earlier records were handled.
@@ -185,9 +185,11 @@ enum hti_record_kind {
 #define HTI_AFTER_END 1u /* to the parent: the callee has ended */
 #define HTI_REFUSED   2u /* from the parent: the call reached no mailbox */
 /* The flags of HTI_RECORD_WORK. */
-#define HTI_STOP_CLOSED  1u /* the node has closed */
-#define HTI_STOP_RETIRES 2u /* its accepted work is done */
-#define HTI_STOP_SKIPS   4u /* periodic timers skip their ticks */
+#define HTI_STOP_CLOSED   1u  /* the node has closed */
+#define HTI_STOP_RETIRES  2u  /* its accepted work is done */
+#define HTI_STOP_SKIPS    4u  /* periodic timers skip their ticks */
+#define HTI_STOP_REPLACED 8u  /* an upgrade is closing this process */
+#define HTI_STOP_CUTS     16u /* the upgrade has stopped waiting for the work */
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS          1u
 #define HTI_KNOWN        2u

@@ -1,0 +1,404 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* closing.c - lets a replaced process finish its accepted work before its
+ * singletons and remote children end.
+ *
+ * These actors are *movers*: their successors can start only after they have
+ * ended, so they keep accepting work after the promotion.  That work may be in
+ * any actor of the process, and may come back to the mover or end with it.  We
+ * therefore draw the same boundary as a node that stops (node/stop.c), but
+ * around the movers of this one process.  See enum hti_closing for the steps.
+ *
+ * The proxy of a closed mover holds the calls that arrive.  A keeper then takes
+ * over those calls and the mover's names, until the successor claims them.  The
+ * successor may also start on another node or not at all, and the keeper then
+ * refuses the calls.  A cast cannot be refused that late, so a mover that
+ * receives casts is *withdrawn* instead: its senders no longer find it. */
+#include <hardtack/layer.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "actor/groups/guests.h"
+#include "actor/registry/directory.h"
+#include "actor/run/work.h"
+#include "subprocess/parent/state.h"
+
+/* The `drain` setting, if the configuration of the process does not give it. */
+#define DRAIN_MS 25000
+/* Closing starts once the other actors have replied to their calls, but no
+ * later than this many tenths of `drain` after the promotion. */
+#define START_TENTHS 6
+/* The deadlines of the steps, in tenths of the time that is left at the
+ * start. */
+#define OPEN_TENTHS   1
+#define CLOSED_TENTHS 4
+#define SEALED_TENTHS 9
+/* The maximum duration of HTI_CLOSING_TICKS. */
+#define TICKS_MS_MAX 1000
+/* How long to wait for an unresponsive peer after withdrawing a mover.  This
+ * limits the time for which its names are unavailable. */
+#define SILENCE_MS 200
+/* How long a keeper waits for a successor, which is as long as a call may take
+ * by default. */
+#define KEEP_MS 5000
+
+/* ---- movers ------------------------------------------------------------- */
+
+bool hti_closing_applies(const struct hti_process_proxy *s)
+{
+    return s->process != NULL && s->process->level >= HTI_LEVEL_OF_WORK &&
+           (s->is_far_child || (s->actor->drain_marks & HTI_DRAIN_LAST) != 0) &&
+           !s->awaits_empty && (s->actor->control & HTI_CONTROL_DRAIN) == 0;
+}
+
+static struct hti_dir_actor *entry_of(const struct hti_process_proxy *s)
+{
+    ht_node *node = s->actor->node;
+
+    return hti_dir_actor_find(node->directory,
+                              (ht_ref){node->local_handle, s->pid});
+}
+
+/* Returns the first of the actor's names, or NULL. */
+static const char *name_of(const struct hti_process_proxy *s)
+{
+    const struct hti_dir_actor *actor = entry_of(s);
+
+    return actor != NULL && !TAILQ_EMPTY(&actor->names)
+               ? TAILQ_FIRST(&actor->names)->text
+               : NULL;
+}
+
+/* Returns whether a group is in `scope`.  NULL stands for all scopes except
+ * those that describe an actor's names. */
+static bool is_in(const struct hti_dir_group *group, const char *scope)
+{
+    return scope != NULL ? strcmp(group->key, scope) == 0
+                         : strcmp(group->key, HT_GLOBAL_SCOPE) != 0 &&
+                               !hti_marks_guests(group->key);
+}
+
+/* Returns the first of the actor's groups in `scope`, or NULL. */
+static const struct hti_dir_group *group_of(const struct hti_process_proxy *s,
+                                            const char *scope)
+{
+    const struct hti_dir_actor *actor = entry_of(s);
+    const struct hti_dir_member *m =
+        actor != NULL ? LIST_FIRST(&actor->members) : NULL;
+
+    while (m != NULL && !is_in(m->key.group, scope)) {
+        m = LIST_NEXT(m, of_actor);
+    }
+    return m != NULL ? m->key.group : NULL;
+}
+
+static void set_member(ht_node *node,
+                       const struct hti_dir_group *group,
+                       uint64_t pid,
+                       bool has)
+{
+    (void)hti_dir_set_member(
+        node->directory,
+        &(struct hti_dir_news){.ref = {node->local_handle, pid},
+                               .scope = group->key,
+                               .name = group->group,
+                               .has = has});
+}
+
+void hti_closing_leave_groups(ht_node *node, uint64_t pid)
+{
+    const struct hti_process_proxy *s = hti_process_proxy_listed(node, pid);
+    const struct hti_dir_group *group;
+
+    if (s == NULL || !hti_closing_applies(s)) {
+        (void)hti_dir_leave_groups(node->directory, pid);
+        return;
+    }
+    while ((group = group_of(s, NULL)) != NULL) {
+        set_member(node, group, pid, false);
+    }
+}
+
+bool hti_closing_holds(struct hti_process_proxy *s, const ht_msg *msg)
+{
+    if (s->closure == HTI_CLOSURE_WITHDRAWN && msg->call == NULL) {
+        return false;
+    }
+    return s->process->closing >= HTI_CLOSING_SEALED ||
+           !hti_made_awaits(s->process, msg->from);
+}
+
+/* ---- keepers ------------------------------------------------------------ */
+
+/* Returns whether an actor on another node has this actor's name.  The caller
+ * must not hold the directory lock. */
+static bool has_namesake(const struct hti_process_proxy *s)
+{
+    struct hti_directory *dir = s->actor->node->directory;
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    return !ht_ref_is_none(
+        hti_dir_find_remote(dir, NULL, hti_directory_name(dir, s->pid, name)));
+}
+
+/* Makes `successor` the receiver of everything that `s` holds or is sent. */
+static void pass_on(struct hti_process_proxy *s, uint64_t successor)
+{
+    ht_node *node = s->actor->node;
+    const struct hti_dir_group *group;
+    const char *name;
+
+    (void)hti_process_proxy_add_successor(s, successor);
+    hti_subprocess_set_forward(s->subprocess->subprocess_set, s->pid,
+                               successor);
+    while (s->process != NULL && (name = name_of(s)) != NULL &&
+           hti_dir_give(node->directory, successor, name) == HT_OK) {
+    }
+    while ((group = group_of(s, HT_GLOBAL_SCOPE)) != NULL) {
+        if (s->process != NULL) {
+            set_member(node, group, successor, true);
+        }
+        set_member(node, group, s->pid, false);
+    }
+    hti_process_proxy_close(s);
+}
+
+static void start_keeper(struct hti_process_proxy *s)
+{
+    ht_node *node = s->actor->node;
+    bool had_namesake = has_namesake(s);
+    struct hti_process_proxy *keeper;
+    ht_ref ref;
+
+    hti_lock(&node->directory->lock);
+    if (hti_process_proxy_start(s->subprocess, NULL, &s->spec, s->service, 0,
+                                &ref) == HT_OK &&
+        (keeper = hti_process_proxy_listed(node, ref.pid)) != NULL) {
+        keeper->keeps_until_ms = ht_now_ms(node) + KEEP_MS;
+        keeper->had_namesake = had_namesake;
+        pass_on(s, ref.pid);
+    }
+    hti_unlock(&node->directory->lock);
+}
+
+void hti_closing_claim(struct hti_child_process *process,
+                       const struct hti_dir_news *news)
+{
+    ht_node *node = process->node;
+    const struct hti_dir_group *group;
+    struct hti_dir_key key;
+
+    if (hti_dir_key_make(&key, news->scope, news->name) != HT_OK ||
+        (group = hti_dir_group_find(node->directory, &key)) == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < group->here.count; i++) {
+        struct hti_process_proxy *s =
+            hti_process_proxy_listed(node, group->here.refs[i].pid);
+
+        if (s != NULL && s->keeps_until_ms != 0 && s->pid != news->ref.pid) {
+            pass_on(s, news->ref.pid);
+            return;
+        }
+    }
+}
+
+bool hti_closing_keep(struct hti_process_proxy *keeper)
+{
+    ht_node *node = keeper->actor->node;
+    const struct hti_dir_group *group;
+    bool keeps = ht_now_ms(node) < keeper->keeps_until_ms &&
+                 node->hands_over_until_ms == 0 &&
+                 (keeper->had_namesake || !has_namesake(keeper));
+
+    hti_lock(&node->directory->lock);
+    group = group_of(keeper, HT_GLOBAL_SCOPE);
+    keeps = keeps && (keeper->actor->control & HTI_CONTROL_DRAIN) == 0 &&
+            (group == NULL || hti_dir_group_count(node->directory, group) == 1);
+    if (!keeps) {
+        (void)hti_dir_leave_groups(node->directory, keeper->pid);
+        hti_process_proxy_close(keeper);
+    }
+    hti_unlock(&node->directory->lock);
+    if (!keeps) {
+        hti_process_proxy_end(node, keeper->pid,
+                              &(ht_exit){HT_EXIT_SHUTDOWN, "it has moved"});
+    }
+    return keeps;
+}
+
+/* ---- the steps ---------------------------------------------------------- */
+
+/* Returns whether the steps apply to this actor.  A process of release 0.12.0
+ * cannot report its work, so we only withdraw its named children. */
+static bool is_mover(const struct hti_process_proxy *s)
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    if (s->ended || s->process->level >= HTI_LEVEL_OF_WORK) {
+        return !s->ended && hti_closing_applies(s);
+    }
+    return s->is_far_child && hti_directory_name(s->process->node->directory,
+                                                 s->pid, name)[0] != '\0';
+}
+
+static bool has_movers(const struct hti_child_process *process)
+{
+    const struct hti_process_proxy *s = process->process_proxies;
+
+    while (s != NULL && !is_mover(s)) {
+        s = s->hh.next;
+    }
+    return s != NULL;
+}
+
+static void close_mover(struct hti_process_proxy *s)
+{
+    ht_node *node = s->process->node;
+    bool keeps;
+
+    /* A keeper would lack the mark of a name that a restricted node chose. */
+    hti_lock(&node->directory->lock);
+    keeps = hti_closing_applies(s) && !s->has_casts &&
+            group_of(s, HTI_SCOPE_GUESTS) == NULL &&
+            (name_of(s) != NULL || group_of(s, HT_GLOBAL_SCOPE) != NULL);
+    if (!keeps) {
+        (void)hti_dir_leave_groups(node->directory, s->pid);
+    }
+    hti_unlock(&node->directory->lock);
+    s->closure = keeps ? HTI_CLOSURE_KEEPS : HTI_CLOSURE_WITHDRAWN;
+    if (!keeps) {
+        hti_directory_hide_names(node->directory, s->pid);
+        s->process->flush = (struct hti_flush){.told_ms = ht_now_ms(node),
+                                               .silence_ms = SILENCE_MS};
+    }
+}
+
+/* Returns whether the casts that peers have sent to the withdrawn movers have
+ * all arrived. */
+static bool has_all_arrived(struct hti_child_process *process)
+{
+    ht_node *node = process->node;
+
+    return process->flush.silence_ms == 0 || node->remote == NULL ||
+           node->remote->flush == NULL ||
+           node->remote->flush(node->remote_arg, &process->flush);
+}
+
+/* Returns whether the process has finished everything that it was sent.  While
+ * the other actors still owe replies, open calls do not count. */
+static bool is_idle(struct hti_child_process *process, bool is_drained)
+{
+    bool skips = process->closing == HTI_CLOSING_CLOSED ||
+                 process->closing == HTI_CLOSING_SEALED;
+    unsigned kinds =
+        is_drained ? HTI_WORK_ANY : HTI_WORK_MESSAGES | HTI_WORK_FOLLOWUPS;
+    bool is_forwarded = true;
+
+    /* Look at the proxies first, because a message moves from there to the
+     * process. */
+    for (const struct hti_process_proxy *s = process->process_proxies;
+         s != NULL; s = s->hh.next) {
+        is_forwarded &= s->closure == HTI_CLOSURE_NONE ||
+                        HTI_LOAD_MESSAGES(s->actor->load) <= s->closed_out;
+    }
+    return hti_child_process_is_idle(process, kinds | HTI_WORK_OF_SINGLETONS,
+                                     HTI_STOP_REPLACED | HTI_STOP_CLOSED |
+                                         (skips ? HTI_STOP_SKIPS : 0)) &&
+           is_forwarded;
+}
+
+static void retire_mover(struct hti_process_proxy *s)
+{
+    if (s->closure == HTI_CLOSURE_KEEPS) {
+        start_keeper(s);
+    }
+    if (s->is_far_child) {
+        (void)hti_wire_send(
+            &s->process->wire,
+            &(struct hti_record){.kind = HTI_RECORD_RETIRE, .pid = s->pid});
+    }
+}
+
+/* Starts the given step.  It ends at the latest after `tenths` of the time that
+ * was left when the closing started. */
+static void
+enter(struct hti_child_process *process, enum hti_closing step, unsigned tenths)
+{
+    process->closing = step;
+    process->idle_id = 0;
+    process->step_began_ms = ht_now_ms(process->node);
+    process->step_ends_ms =
+        process->closing_began_ms + process->closing_ms * tenths / 10;
+    for (struct hti_process_proxy *s = process->process_proxies; s != NULL;
+         s = s->hh.next) {
+        if (step == HTI_CLOSING_CLOSED && is_mover(s)) {
+            close_mover(s);
+        } else if (step == HTI_CLOSING_SEALED &&
+                   s->closure == HTI_CLOSURE_WITHDRAWN) {
+            hti_process_proxy_close(s);
+        } else if (step == HTI_CLOSING_DONE && !s->ended &&
+                   s->closure != HTI_CLOSURE_NONE) {
+            retire_mover(s);
+        }
+    }
+}
+
+static void start(struct hti_child_process *process, bool is_drained)
+{
+    uint64_t now_ms = ht_now_ms(process->node);
+    uint64_t drain_ms =
+        process->config.drain_ms != 0 ? process->config.drain_ms : DRAIN_MS;
+    uint64_t used_ms = now_ms - process->retired_ms;
+
+    if (!is_drained && (process->level < HTI_LEVEL_OF_WORK ||
+                        used_ms < drain_ms * START_TENTHS / 10)) {
+        return;
+    }
+    process->closing_began_ms = now_ms;
+    process->closing_ms = used_ms < drain_ms ? drain_ms - used_ms : 0;
+    enter(process, has_movers(process) ? HTI_CLOSING_OPEN : HTI_CLOSING_DONE,
+          OPEN_TENTHS);
+}
+
+/* Moves on to the next step if the current one is complete. */
+static void advance(struct hti_child_process *process, bool is_drained)
+{
+    uint64_t now_ms = ht_now_ms(process->node);
+    uint64_t step_ms = now_ms - process->step_began_ms;
+    bool is_late = now_ms >= process->step_ends_ms;
+    bool is_done = has_all_arrived(process) && is_idle(process, is_drained);
+
+    if (!is_late && (!is_done || process->closing == HTI_CLOSING_TICKS)) {
+        return;
+    }
+    if (process->closing == HTI_CLOSING_OPEN) {
+        enter(process, HTI_CLOSING_CLOSED, CLOSED_TENTHS);
+    } else if (process->closing == HTI_CLOSING_CLOSED) {
+        enter(process, HTI_CLOSING_TICKS, 0);
+        process->step_ends_ms =
+            now_ms + MIN(MIN(step_ms, TICKS_MS_MAX), process->closing_ms / 10);
+    } else if (process->closing == HTI_CLOSING_TICKS) {
+        enter(process, HTI_CLOSING_SEALED, SEALED_TENTHS);
+    } else {
+        hti_child_process_tell_step(process, HTI_STOP_REPLACED |
+                                                 HTI_STOP_RETIRES |
+                                                 (is_done ? 0 : HTI_STOP_CUTS));
+        enter(process, HTI_CLOSING_DONE, 0);
+    }
+}
+
+bool hti_closing_step(struct hti_child_process *process, bool is_drained)
+{
+    ht_node *node = process->node;
+
+    /* The drain of the whole node has waited for this process too. */
+    if (!process->replaced || (node->refusing && !node->finishing)) {
+        return true;
+    }
+    if (process->closing == HTI_CLOSING_NOT_YET) {
+        start(process, is_drained);
+    } else if (process->closing != HTI_CLOSING_DONE) {
+        advance(process, is_drained);
+    }
+    return process->closing == HTI_CLOSING_DONE;
+}

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An upgrade finishes the jobs of the old process's singletons and remote children.  mover_plugin.c explains the words."""
+import json
+import signal
+
+from harness import contains, equal, named_scenario, scenario, until
+from harness.subprocesses import call, configure, running
+
+
+def host(scene, name, words, *args):
+    settings = f"plugin = {scene.plugin('mover')}\nargs = {words}\nprobation = off"
+    return scene.node(name, *args, config=configure(scene, name, settings))
+
+
+def counts(office, method="Report"):
+    return json.loads(call(office, method, "office"))
+
+
+def await_more_jobs(office):
+    before = counts(office)["accepted"]
+    until("newer jobs are done", lambda: counts(office)["done"] > before)
+
+
+def start_pipeline(scene, words, *args):
+    """Returns the node of the front and that of the office, once jobs are flowing."""
+    store = ("--kv-directory", "store", "--kv-bootstrap") if "singleton" in words else ()
+    office = scene.node("office", "--load", f"{scene.plugin('mover')}:office {words}", *store)
+    node = host(scene, "a", words, "--connect", office.address(), *args)
+    if "members" in words:
+        until("both fronts run", lambda: len(office.members("fronts")) == 2)
+    else:
+        front = "global:front" if "singleton" in words else "front"
+        until("the front runs", lambda: office.run("call", "--raw", "00", front, "Ping", code=None).code == 0)
+    counts(office, "Start")
+    await_more_jobs(office)
+    return node, office
+
+
+def count_after_upgrade(node, office):
+    """Returns the office's counts once the new process has served, and all accepted jobs are done."""
+    running(node)
+    before = counts(office)["accepted"]
+    until("the successor accepts jobs", lambda: counts(office)["accepted"] > before)
+    counts(office, "Pause")
+    last = until("all jobs are done", lambda: (now := counts(office))["open"] == 0 and now["done"] == now["accepted"] and now)
+    equal([line for line in node.log().splitlines() if "-CUT" in line or "-KILLED" in line or "-LOST" in line], [], "losses")
+    return last
+
+
+@named_scenario("calls_wait_for_a_singleton", "singleton")
+@named_scenario("calls_wait_for_a_remote_child", "child")
+@named_scenario("a_closed_singleton_is_called_back", "singleton unlinked callback")
+@named_scenario("a_poller_does_not_hold_up_a_child", "child poller")
+@named_scenario("members_roll_over_after_their_workers", "members")
+def no_call_fails(scene, words):
+    node, office = start_pipeline(scene, words)
+    node.run("upgrade", "shop")
+    last = count_after_upgrade(node, office)
+    equal(last["failed"], 0, "failed calls")
+    if "members" not in words:
+        equal(last["misplaced"], 0, "calls out of order")
+
+
+@named_scenario("casts_to_a_singleton_are_done_or_refused", "singleton casts")
+@named_scenario("casts_to_a_remote_child_are_done_or_refused", "child casts")
+def no_cast_is_lost(scene, words):
+    node, office = start_pipeline(scene, words)
+    node.run("upgrade", "shop")
+    count_after_upgrade(node, office)
+
+
+@scenario
+def waiting_calls_are_retried_on_another_node(scene):
+    """The new code offers no front, so the child restarts on b."""
+    node, office = start_pipeline(scene, "child tries")
+    host(scene, "b", "child", "--connect", office.address(), "--connect", node.address()).sees(office, node)
+    configure(scene, "a", f"plugin = {scene.plugin('slow')}\nprobation = off")
+    node.signal(signal.SIGHUP)
+    node.logged("HT-SUBPROCESS-UPGRADED")
+    equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
+
+
+@scenario
+def endless_work_is_cut_with_an_error(scene):
+    node, office = start_pipeline(scene, "singleton endless tries", "--drain", "5s")
+    node.run("upgrade", "shop")
+    running(node)
+    await_more_jobs(office)
+    contains(node.log(), "HT-NODE-CUT")
+    contains(node.log(), "level=error event=HT-NODE-DRAINED")

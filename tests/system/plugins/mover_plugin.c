@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mover_plugin - a pipeline whose subprocess is upgraded while it is busy.
+ *
+ * A front accepts jobs and casts them to its worker.  The worker calls a slow
+ * database, and returns the result to the front, which tells the office.  The
+ * office runs on another node.  It sends jobs faster than one of them takes, so
+ * the worker is never idle.  It answers these calls:
+ *
+ *   Start, Pause  start and stop sending jobs
+ *   Report        replies with its counts, as JSON
+ *
+ * The plugin's argument is a list of words:
+ *
+ *   office     run the office and the database, instead of the front
+ *   singleton  the front is a singleton
+ *   child      the front is a named remote child of the office's node
+ *   members    there are two such children without names, in a group
+ *   unlinked   the worker is not linked to the front
+ *   casts      the jobs are casts, instead of calls
+ *   tries      the calls are retried
+ *   callback   the database calls the front before it replies
+ *   poller     the front polls the database without a pause, from its init
+ *   endless    each job also starts a call that is never answered
+ */
+#include <hardtack/kind.h>
+#include <hardtack/kv.h>
+#include <hardtack/plugin.h>
+#include <hardtack/stop.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define JOB_EVERY_MS 20
+#define DATABASE_MS  300
+#define PATIENCE_MS  60000
+
+static char words[128];
+static const ht_dest database = {.name = "database", .timeout_ms = PATIENCE_MS};
+
+static bool has(const char *word)
+{
+    return strstr(words, word) != NULL;
+}
+
+static bool is(const ht_msg *msg, const char *method)
+{
+    return strcmp(ht_msg_variant(msg), method) == 0;
+}
+
+static ht_dest front_address(void)
+{
+    return (ht_dest){.global = has("singleton") ? "front" : NULL,
+                     .name = has("child") ? "front" : NULL,
+                     .group = has("members") ? "fronts" : NULL,
+                     .tries = has("tries") ? 1000 : 0,
+                     .timeout_ms = PATIENCE_MS};
+}
+
+static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+/* ---- the worker and the front; the state of each is the other's ref ------ */
+
+static void on_stored(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const ht_ref *front = ht_state(self);
+
+    (void)arg;
+    if (reply->err == HT_OK) {
+        (void)!ht_cast(ht_actor_node(self), *front, "Result", NULL, 0);
+    }
+}
+
+static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_ref *front = ht_state(self);
+
+    (void)call;
+    *front = ht_msg_from(msg);
+    if (has("endless")) {
+        (void)!ht_ask_async(self, &database, "Never", NULL, 0, ignore, NULL,
+                            NULL);
+    }
+    return ht_ask_async(self, &database, "Put", NULL, 0, on_stored, NULL, NULL);
+}
+
+static ht_err allocate_ref(ht_actor *self, void *arg)
+{
+    (void)arg;
+    ht_set_state(self, calloc(1, sizeof(ht_ref)));
+    return ht_state(self) != NULL ? HT_OK : HT_ENOMEM;
+}
+
+static void free_ref(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    free(ht_state(self));
+}
+
+static void poll_again(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)reply, (void)arg;
+    (void)!ht_ask_async(self, &database, "Poll", NULL, 0, poll_again, NULL,
+                        NULL);
+}
+
+static ht_err open_front(ht_actor *self, void *arg)
+{
+    static const ht_behavior worker = {
+        .init = allocate_ref, .handle = work, .terminate = free_ref};
+    const ht_actor_spec spec = {.behavior = &worker, .link = !has("unlinked")};
+    ht_node *node = ht_actor_node(self);
+    ht_err err = allocate_ref(self, arg);
+
+    if (err == HT_OK && has("members")) {
+        err = ht_group_join(node, NULL, "fronts", ht_self(self));
+    }
+    if (has("poller")) {
+        poll_again(self, NULL, NULL);
+    }
+    return err == HT_OK ? ht_spawn(node, &spec, ht_state(self)) : err;
+}
+
+static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_node *node = ht_actor_node(self);
+    const ht_ref *worker = ht_state(self);
+    ht_err err = HT_OK;
+
+    if (is(msg, "Add")) {
+        err = ht_cast(node, *worker, "Do", NULL, 0);
+    } else if (is(msg, "Result")) {
+        err = ht_cast_to(node, &(ht_dest){.name = "office"}, "Done", NULL, 0);
+    }
+    (void)ht_reply_ok(self, call, NULL, 0);
+    return err;
+}
+
+static ht_err start_front(ht_node *node)
+{
+    static const ht_behavior front = {
+        .init = open_front, .handle = serve, .terminate = free_ref};
+
+    return has("singleton")
+               ? ht_singleton_start(node, &(ht_actor_spec){.name = "front",
+                                                           .behavior = &front})
+               : ht_kind_add(node, &(ht_kind_spec){.name = "front",
+                                                   .actor.behavior = &front});
+}
+
+/* ---- the database ------------------------------------------------------- */
+
+static void finish_put(ht_actor *self, const ht_reply *reply, void *id)
+{
+    const ht_call call = {(uintptr_t)id};
+
+    (void)(reply == NULL || reply->err == HT_OK
+               ? ht_reply_ok(self, call, NULL, 0)
+               : ht_reply_error(self, call, HT_EFAILED, "no front"));
+}
+
+static ht_err begin_put(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_set_background(self, true);
+    return is(msg, "Never")
+               ? HT_OK
+               : ht_timer_start(self, is(msg, "Put") ? DATABASE_MS : 1, 0,
+                                (void *)(uintptr_t)call.id, NULL);
+}
+
+static ht_err on_put_due(ht_actor *self, const ht_event *event)
+{
+    const ht_dest front = front_address();
+
+    if (has("callback")) {
+        return ht_ask_async(self, &front, "Ping", NULL, 0, finish_put,
+                            event->u.timer.arg, NULL);
+    }
+    finish_put(self, NULL, event->u.timer.arg);
+    return HT_OK;
+}
+
+/* ---- the office --------------------------------------------------------- */
+
+static struct {
+    bool sends;
+    unsigned accepted, done, failed, open, misplaced;
+    uintptr_t sent, answered; /* the numbers of the latest call and reply */
+} office;
+
+static void on_added(ht_actor *self, const ht_reply *reply, void *number)
+{
+    (void)self;
+    office.misplaced += (uintptr_t)number < office.answered;
+    office.answered = (uintptr_t)number;
+    office.open--;
+    office.accepted += reply->err == HT_OK;
+    office.failed += reply->err != HT_OK;
+}
+
+static ht_err send_job(ht_actor *self, const ht_event *event)
+{
+    const ht_dest front = front_address();
+    ht_err err = HT_OK;
+
+    (void)event;
+    if (office.sends && has("casts")) {
+        err = ht_cast_to(ht_actor_node(self), &front, "Add", NULL, 0);
+        office.accepted += err == HT_OK;
+    } else if (office.sends) {
+        err = ht_ask_async(self, &front, "Add", NULL, 0, on_added,
+                           (void *)++office.sent, NULL);
+        office.open += err == HT_OK;
+    }
+    office.failed += err != HT_OK;
+    return HT_OK;
+}
+
+static ht_err open_office(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_timer_start(self, JOB_EVERY_MS, JOB_EVERY_MS, NULL, NULL);
+}
+
+static ht_err keep_books(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    char text[128];
+    int len;
+
+    office.done += is(msg, "Done");
+    office.sends = is(msg, "Start") || (office.sends && !is(msg, "Pause"));
+    len = snprintf(
+        text, sizeof(text),
+        "{\"accepted\": %u, \"done\": %u, \"failed\": %u, \"open\": %u, "
+        "\"misplaced\": %u}",
+        office.accepted, office.done, office.failed, office.open,
+        office.misplaced);
+    (void)ht_reply_ok(self, call, text, (size_t)len);
+    return HT_OK;
+}
+
+static ht_err start_office(ht_node *node)
+{
+    static const ht_behavior db = {.handle = begin_put, .on_event = on_put_due};
+    static const ht_behavior books = {
+        .init = open_office, .handle = keep_books, .on_event = send_job};
+    const ht_remote_spec front = {.kind = "front",
+                                  .name = has("child") ? "front" : NULL};
+    const ht_child_spec children[] = {{.id = "first", .remote = &front},
+                                      {.id = "second", .remote = &front}};
+    const ht_supervisor_spec tree = {.children = children,
+                                     .children_count = has("members") ? 2 : 1};
+    ht_err err = ht_spawn(
+        node, &(ht_actor_spec){.name = "database", .behavior = &db}, NULL);
+
+    if (err == HT_OK) {
+        err = ht_spawn(
+            node, &(ht_actor_spec){.name = "office", .behavior = &books}, NULL);
+    }
+    return err == HT_OK && !has("singleton")
+               ? ht_supervisor_start(node, &tree, NULL)
+               : err;
+}
+
+static ht_err start(ht_node *node, const char *args)
+{
+    (void)snprintf(words, sizeof(words), "%s", args);
+    return has("office") ? start_office(node) : start_front(node);
+}
+
+HT_PLUGIN = {HT_PLUGIN_ABI, "mover", start, NULL};
