@@ -7,6 +7,7 @@
 #include "actor/event/fd_watch.h"
 #include "actor/event/timer.h"
 #include "actor/mailbox/inbox.h"
+#include "actor/state/lineage.h"
 #include "actor/state/slot.h"
 #include "actor/state/spawn_info.h"
 
@@ -25,6 +26,7 @@ void hti_actor_adopt_spawn_info(ht_actor *self,
     self->spawn_info = spawn_info;
     if (spawn_info->supervised) {
         self->traits |= HTI_TRAIT_FAR_CHILD;
+        hti_lineage_set(self, spawn_info->spawner.node);
     }
 }
 

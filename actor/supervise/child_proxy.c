@@ -99,16 +99,34 @@ static void update_label(ht_actor *self)
     (void)ht_set_label(self, text);
 }
 
+/* Records that a peer runs one of this node's remote children, so that we still
+ * admit its calls once this node has closed. */
+static void note_host(ht_node *node, uint64_t handle)
+{
+    struct hti_peer_state *host = hti_peer_state_get(node, handle);
+
+    if (host != NULL) {
+        host->hosts_child = handle;
+    }
+}
+
+void hti_child_proxy_note_call(ht_node *node, const struct hti_view *view)
+{
+    struct hti_spawn_request request;
+
+    if (hti_bytes_begin(view->variant, HTI_KIND_SPAWN) &&
+        hti_spawn_request_read(view->args, &request) &&
+        (request.flags & HTI_SPAWN_SUPERVISED) != 0) {
+        note_host(node, view->node);
+    }
+}
+
 static void set_child(ht_actor *self, ht_ref child)
 {
     struct child_proxy *d = self->state;
-    struct hti_peer_state *host =
-        ht_ref_is_none(child) || hti_is_local(self->node, child)
-            ? NULL
-            : hti_peer_state_get(self->node, child.node);
 
-    if (host != NULL) {
-        host->hosts_child = child.node;
+    if (!ht_ref_is_none(child) && !hti_is_local(self->node, child)) {
+        note_host(self->node, child.node);
     }
     hti_lock(&self->node->directory->lock);
     d->child = child;

@@ -27,6 +27,7 @@
 #ifndef HTI_ACTOR_SUPERVISE_CHILD_PROXY_H
 #define HTI_ACTOR_SUPERVISE_CHILD_PROXY_H
 
+#include "actor/runtime.h"
 #include "actor/supervise/health.h"
 
 /* Starts a child proxy and links it to its supervisor.  Call this from one of
@@ -43,6 +44,11 @@ ht_err hti_child_proxy_start(ht_node *node,
 
 /* Tells a child proxy that some node has announced that it is leaving. */
 void hti_child_proxy_tell_leaving(ht_node *node, ht_ref child_proxy);
+
+/* Examines a call that a subprocess makes to another node.  If the call spawns
+ * a remote child, that node's calls are still admitted once this one has
+ * closed, just as if the child's proxy ran in this process. */
+void hti_child_proxy_note_call(ht_node *node, const struct hti_view *view);
 
 /* Tells the child proxy of `self`, if there is one, that an upgrade has
  * replaced `self` with `successor`, an actor on the same node.  Call this from
