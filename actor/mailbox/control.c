@@ -40,6 +40,24 @@ is_orderly_end(const ht_actor *a, uint32_t control, ht_exit_kind kind)
            (a->traits & HTI_TRAIT_ATTACHED) == 0;
 }
 
+/* Returns whether the actor runs in a subprocess of a stopping node, and has a
+ * process proxy that accepts casts for it. */
+static bool has_process_proxy(const ht_actor *a)
+{
+    return a->exposure != 0 && a->node->hands_over_until_ms != 0;
+}
+
+/* Asks the parent to drain the actor.  Its process proxy then refuses messages,
+ * and passes the request back behind the last one that it has accepted. */
+static void drain_through_parent(ht_node *node, uint64_t pid)
+{
+    const struct hti_signal drain = {
+        .kind = HTI_SIGNAL_STOP, .to = pid, .why = {HT_EXIT_DRAINED, ""}};
+
+    /* If this fails, the wire is broken, and the process is about to exit. */
+    (void)node->remote->signal(node->remote_arg, HTI_COPROCESS_HANDLE, &drain);
+}
+
 ht_err hti_actor_control_here(ht_node *node,
                               uint64_t pid,
                               uint32_t control,
@@ -60,7 +78,8 @@ ht_err hti_actor_control_here(ht_node *node,
      * actor instead, so that each cast is either handled or refused. */
     if (is_orderly_end(a, control, kind) &&
         (a->control & HTI_CONTROL_STOP) == 0) {
-        control = HTI_CONTROL_DRAIN | HTI_CONTROL_FINISH;
+        control = has_process_proxy(a) ? HTI_CONTROL_FINISH
+                                       : HTI_CONTROL_DRAIN | HTI_CONTROL_FINISH;
     }
     old = atomic_fetch_or(&a->control, control);
     /* Keep the reason for the first failure or, if there is none, for the first
@@ -75,6 +94,9 @@ ht_err hti_actor_control_here(ht_node *node,
     }
     hti_actor_unlock(a);
     hti_free(copy);
+    if (control == HTI_CONTROL_FINISH && (old & control) == 0) {
+        drain_through_parent(node, pid);
+    }
     hti_actor_wake(a);
     return HT_OK;
 }
