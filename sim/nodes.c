@@ -11,6 +11,7 @@
 #include "node/stop.h"
 #include "sim/drive.h"
 #include "sim/net.h"
+#include "sim/task.h"
 
 #define ROUND_BUDGET 64
 /* A node is charged one millisecond of simulated time after running this many
@@ -95,7 +96,11 @@ bool sim_wait(struct sim *sim,
 {
     uint32_t ms = timeout_ms == HT_INFINITE ? STUCK_AFTER_MS : timeout_ms;
 
-    return abort_if_stuck(sim, sim_until(sim, is, arg, ms), timeout_ms);
+    return abort_if_stuck(sim,
+                          sim->task != NULL
+                              ? sim_task_wait(sim->task, is, arg, ms)
+                              : sim_until(sim, is, arg, ms),
+                          timeout_ms);
 }
 
 /* ---- the simulated host -------------------------------------------------- */
@@ -313,6 +318,14 @@ void sim_node_crash(struct sim_node *n, bool power)
     node_free(n, power);
 }
 
+void sim_node_close(struct sim_node *n)
+{
+    hti_cluster_stop(n->cluster);
+    sim_net_flush(n->sim);
+    sim_net_drop_node(n->sim, n->index, true);
+    node_free(n, false);
+}
+
 void sim_stop(struct sim *sim, unsigned node)
 {
     struct sim_node *n = &sim->nodes[node];
@@ -328,10 +341,7 @@ void sim_stop(struct sim *sim, unsigned node)
         hti_server_of(n->node),
         ht_now_ms(n->node) +
             hti_stop_share_ms(hti_server_of(n->node), HTI_STEP_END));
-    hti_cluster_stop(n->cluster);
-    sim_net_flush(sim);
-    sim_net_drop_node(sim, node, true);
-    node_free(n, false);
+    sim_node_close(n);
 }
 
 void sim_nodes_fini(struct sim *sim)

@@ -135,6 +135,7 @@ struct sim {
     bool is_relayed;
     enum hti_session_mode mode;
     struct hti_keyring *keys;
+    struct sim_task *task; /* the task that is running, or NULL (task.h) */
 };
 
 /* ---- clock.c: random numbers, trace and time ---------------------------- */
@@ -215,6 +216,9 @@ unsigned sim_ready_links(const struct sim_node *n);
 /* Shuts a node down cleanly, as a program would: its actors end first, and then
  * its links close. */
 void sim_stop(struct sim *sim, unsigned node);
+/* Performs the end of sim_stop(), for a node whose actors have ended: closes
+ * its links, and frees it. */
+void sim_node_close(struct sim_node *n);
 void sim_partition(struct sim *sim, unsigned a, unsigned b, bool on);
 
 static inline bool sim_is_frozen(const struct sim *sim, unsigned node)
