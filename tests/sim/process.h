@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* process.h - subprocesses for simulated nodes, and the whole stop of a process
+ * under ht_run().
+ *
+ * A subprocess runs on a hidden node of the simulation that has no links.  Its
+ * records pass through the real uplink and the real parent, in pieces and after
+ * random delays.  This file takes the place of the sockets, and of the manager
+ * that starts and signals the process. */
+#ifndef TESTS_SIM_PROCESS_H
+#define TESTS_SIM_PROCESS_H
+
+#include "sim/sim.h"
+
+struct sim_process {
+    struct sim_event pump; /* must be first: we cast between the two structs */
+    struct sim_node *node, *parent;
+    unsigned delay_ms; /* the longest pause between two transfers */
+    /* private */
+    struct hti_configured_subprocess *subprocess;
+    struct hti_child_process *child;
+    struct hti_uplink *uplink;
+    bool is_ready, is_drained;
+    ht_err stop_err;
+};
+
+/* Turns p->node, which has no actors yet, into a subprocess of p->parent. */
+void sim_process_start(struct sim_process *p);
+/* Stops a node and its subprocess `p`, which may be NULL, as SIGTERM does.
+ * Call it from a task of that node (sim/task.h), and then call
+ * sim_node_close().  Returns HT_ETIMEDOUT if either has reported a cut. */
+ht_err sim_process_stop(struct sim_node *n, struct sim_process *p);
+
+#endif /* TESTS_SIM_PROCESS_H */
