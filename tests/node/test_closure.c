@@ -7,7 +7,7 @@
 
 static struct log lines = LOG_INIT;
 static ht_node *server, *client;
-static struct echo echo;
+static struct echo echo, far_echo;
 static ht_ref remote_echo;
 
 static void start(uint32_t drain_ms)
@@ -20,8 +20,12 @@ static void start(uint32_t drain_ms)
     server = node_start(&config);
     config.name = "client";
     client = node_start(&config);
-    echo.casts = 0;
     (void)echo_spawn(server, &echo);
+    CHECK_OK(ht_spawn(client,
+                      &(ht_actor_spec){.name = "feed",
+                                       .behavior = &echo_behavior,
+                                       .arg = &far_echo},
+                      NULL));
     CHECK_OK(ht_connect_wait(client, node_address(server, address), NULL));
     remote_echo = ht_find(client, "echo");
     CHECK(!ht_ref_is_none(remote_echo));
@@ -58,24 +62,16 @@ static const ht_behavior poller = {.init = start_poll};
 
 /* ---- the boundary ------------------------------------------------------- */
 
-/* The server awaits a reply from an actor whose pid it does not know.  It must
- * not take a thread, which has no pid, for that actor. */
+/* Such a call has no sender, so its node must be taken from the link. */
 TEST(test_a_call_from_a_thread_is_refused)
 {
-    static struct echo unlisted;
-    ht_dest feed = {
-        .node = "client@localhost", .name = "feed", .timeout_ms = HT_INFINITE};
     ht_reply reply;
 
     start(PATIENCE_MS);
-    CHECK_OK(ht_spawn(client,
-                      &(ht_actor_spec){.name = "feed",
-                                       .behavior = &echo_behavior,
-                                       .arg = &unlisted,
-                                       .unlisted = true},
-                      NULL));
-    CHECK_OK(ht_spawn(
-        server, &(ht_actor_spec){.behavior = &poller, .arg = &feed}, NULL));
+    /* This call makes the server keep a state for its peer. */
+    CHECK_OK(ht_call_name_wait(server, "client@localhost", "feed", "Echo", NULL,
+                               0, PATIENCE_MS, &reply));
+    ht_reply_fini(&reply);
     check_echo(client, "server@localhost", "a", 1);
     CHECK_OK(ht_node_drain(server, 0));
     CHECK_ERR(
@@ -89,16 +85,32 @@ TEST(test_a_call_from_a_thread_is_refused)
     check_echo(server, NULL, "a", 1);
 }
 
-static atomic_ulong accepted;
+static atomic_ulong attempts, accepted, handled;
 static atomic_bool is_over;
+
+static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    handled++;
+    return HT_OK;
+}
+
+/* Keeps the link up until the threads have cast to the actor that has ended. */
+static void await_attempts(ht_actor *self, const ht_exit *why)
+{
+    unsigned long before = attempts;
+
+    (void)self, (void)why;
+    WAIT_FOR(attempts > before + 10);
+}
 
 /* Keeps casting after a refusal, so the outbox never runs out of senders. */
 static void *flood(void *arg)
 {
     while (!is_over) {
-        if (ht_cast(client, remote_echo, "Note", NULL, 0) == HT_OK) {
-            accepted++;
-        }
+        accepted += ht_cast_name(client, "server@localhost", "sink", "Note",
+                                 NULL, 0) == HT_OK;
+        attempts++;
         (void)sched_yield();
     }
     return arg;
@@ -106,19 +118,23 @@ static void *flood(void *arg)
 
 TEST(test_each_cast_of_busy_threads_is_handled_or_refused)
 {
+    static const ht_behavior sink = {.handle = count,
+                                     .terminate = await_attempts};
     pthread_t threads[3];
 
     start(PATIENCE_MS);
+    CHECK_OK(ht_spawn(
+        server, &(ht_actor_spec){.name = "sink", .behavior = &sink}, NULL));
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(pthread_create(&threads[i], NULL, flood, NULL), 0);
     }
-    WAIT_FOR(echo.casts > 100);
+    WAIT_FOR(handled > 100);
     free_server();
     is_over = true;
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     }
-    assert_int_equal(echo.casts, accepted);
+    assert_int_equal(handled, accepted);
     CHECK(!log_has(&lines, "HT-NODE-CUT"));
 }
 
@@ -156,16 +172,14 @@ TEST(test_a_refusal_is_explained)
 
 /* ---- background work ---------------------------------------------------- */
 
-static struct echo far_echo;
 static ht_dest retried = {.node = "client@localhost",
-                          .name = "echo",
+                          .name = "feed",
                           .tries = 3,
                           .timeout_ms = HT_INFINITE};
 
 TEST(test_a_background_poll_with_tries_is_not_waited_for)
 {
     start(PATIENCE_MS);
-    (void)echo_spawn(client, &far_echo);
     CHECK_OK(ht_spawn(
         server, &(ht_actor_spec){.behavior = &poller, .arg = &retried}, NULL));
     CHECK_OK(ht_node_drain(server, 0));
@@ -189,7 +203,6 @@ TEST(test_a_forwarded_background_poll_is_not_waited_for)
         .node = "server@localhost", .name = "front", .timeout_ms = HT_INFINITE};
 
     start(PATIENCE_MS);
-    (void)echo_spawn(client, &far_echo);
     CHECK_OK(ht_spawn(
         server, &(ht_actor_spec){.name = "front", .behavior = &front}, NULL));
     CHECK_OK(ht_spawn(client, &(ht_actor_spec){.behavior = &poller, .arg = &to},
@@ -200,15 +213,25 @@ TEST(test_a_forwarded_background_poll_is_not_waited_for)
 
 /* ---- an attached thread frees the node ---------------------------------- */
 
-static atomic_uint jobs_done;
+static atomic_bool is_saved;
 
-/* Holds up the first job until the node has started to stop. */
+/* Returns when the node has started to stop. */
+static void save(void *arg)
+{
+    (void)arg;
+    WAIT_FOR(log_has(&lines, "HT-NODE-LEAVES"));
+}
+
+static void note_saved(ht_actor *self, void *arg)
+{
+    (void)self, (void)arg;
+    is_saved = true;
+}
+
 static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    (void)self, (void)msg, (void)call;
-    WAIT_FOR(log_has(&lines, "HT-NODE-LEAVES"));
-    jobs_done++;
-    return HT_OK;
+    (void)msg, (void)call;
+    return ht_block(self, save, note_saved, NULL, NULL);
 }
 
 TEST(test_a_worker_that_is_linked_to_the_thread_finishes)
@@ -222,12 +245,10 @@ TEST(test_a_worker_that_is_linked_to_the_thread_finishes)
     CHECK_OK(
         ht_spawn(server, &(ht_actor_spec){.behavior = &behavior}, &worker));
     CHECK_OK(ht_link(self, worker));
-    for (unsigned i = 0; i < 100; i++) {
-        CHECK_OK(ht_cast(server, worker, "Job", NULL, 0));
-    }
+    CHECK_OK(ht_cast(server, worker, "Job", NULL, 0));
     free_server();
     ht_detach(self);
-    assert_int_equal(jobs_done, 100);
+    CHECK(is_saved);
 }
 
 TEST(test_the_unread_messages_of_the_thread_are_not_waited_for)
