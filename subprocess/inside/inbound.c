@@ -8,7 +8,6 @@
 #include "actor/run/lifecycle.h"
 #include "actor/run/work.h"
 #include "actor/send/lost.h"
-#include "actor/state/peer_state.h"
 #include "subprocess/inside/state.h"
 
 /* ---- messages ----------------------------------------------------------- */
@@ -135,8 +134,10 @@ static void on_item(struct hti_uplink *uplink, const struct hti_record *r)
 
 /* ---- the directory ------------------------------------------------------ */
 
-static void on_peer(ht_node *node, const struct hti_record *r)
+static void on_peer(struct hti_uplink *uplink, const struct hti_record *r)
 {
+    ht_node *node = uplink->node;
+
     if (r->to.node == 0) {
         hti_rt_leave(node, r->number);
         return;
@@ -144,9 +145,9 @@ static void on_peer(ht_node *node, const struct hti_record *r)
     if ((r->flags & HTI_PEER_LEAVING) != 0) {
         hti_rt_node_leaves(node, r->to.node);
     }
-    if ((r->flags & HTI_PEER_CLOSED) != 0 &&
-        hti_peer_state_get(node, r->to.node) != NULL) {
-        hti_peer_state_find(node, r->to.node)->closed = r->to.node;
+    if ((r->flags & HTI_PEER_CLOSED) != 0) {
+        hti_rt_node_closes(node, r->to.node,
+                           (r->flags & HTI_PEER_FINISHED) != 0);
     }
     hti_rt_node_reach(node, r->to.node,
                       (r->flags & HTI_PEER_DOWN) != 0
@@ -173,7 +174,7 @@ static ht_err list_remote(ht_node *node, const struct hti_record *r)
                                   &r->to.pid, 1)
             : hti_rt_name_remote(node, &by, r->name.data, has ? r->to.pid : 0);
 
-    on_peer(node, r);
+    on_peer(node->remote_arg, r);
     return err;
 }
 
@@ -292,7 +293,7 @@ static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
 {
     switch (r->kind) {
     case HTI_RECORD_PEER:
-        on_peer(uplink->node, r);
+        on_peer(uplink, r);
         if (r->to.node == 0) {
             tell_leaves(uplink);
         }

@@ -191,15 +191,16 @@ enum hti_record_kind {
 #define HTI_STOP_REPLACED 8u  /* an upgrade is closing this process */
 #define HTI_STOP_CUTS     16u /* the upgrade has stopped waiting for the work */
 /* The flags of HTI_RECORD_LISTED and of peers. */
-#define HTI_HAS          1u
-#define HTI_KNOWN        2u
-#define HTI_PEER_LIMITED 4u
-#define HTI_PEER_IN_ZONE 8u
-#define HTI_PEER_LEAVING 16u
-#define HTI_PEER_ERLANG  32u
-#define HTI_PEER_HIDDEN  64u
-#define HTI_PEER_DOWN    128u /* its names and members are being removed */
-#define HTI_PEER_CLOSED  256u /* it admits no more casts */
+#define HTI_HAS           1u
+#define HTI_KNOWN         2u
+#define HTI_PEER_LIMITED  4u
+#define HTI_PEER_IN_ZONE  8u
+#define HTI_PEER_LEAVING  16u
+#define HTI_PEER_ERLANG   32u
+#define HTI_PEER_HIDDEN   64u
+#define HTI_PEER_DOWN     128u /* its names and members are being removed */
+#define HTI_PEER_CLOSED   256u /* it admits no more casts */
+#define HTI_PEER_FINISHED 512u /* nor those of actors that owe it a reply */
 
 /* A decoded record.  The meaning of each field depends on `kind`; see enum
  * hti_record_kind. */
