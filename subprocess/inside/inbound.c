@@ -148,6 +148,9 @@ static void on_peer(struct hti_uplink *uplink, const struct hti_record *r)
     if ((r->flags & HTI_PEER_CLOSED) != 0) {
         hti_rt_node_closes(node, r->to.node,
                            (r->flags & HTI_PEER_FINISHED) != 0);
+        /* We are about to confirm the closure, and no cast that has missed it
+         * may follow the confirmation. */
+        uplink->wire.epoch++;
     }
     hti_rt_node_reach(node, r->to.node,
                       (r->flags & HTI_PEER_DOWN) != 0

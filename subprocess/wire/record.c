@@ -98,6 +98,7 @@ bool hti_record_read(const uint8_t *bytes, struct hti_record *ret_record)
     uint8_t ends = 0;
 
     memcpy(ret_record, bytes, FIXED_BYTES);
+    ret_record->epoch = 0;
     memcpy(lens, bytes + FIXED_BYTES, sizeof(lens));
     for (unsigned i = 0; i < HTI_RECORD_PARTS; i++) {
         *parts[i] = lens[i] != ABSENT ? (ht_bytes){at, lens[i]} : (ht_bytes){0};

@@ -212,6 +212,9 @@ struct hti_record {
     /* The variable-length parts.  A part is absent if its `data` is NULL.  In a
      * received record, each part is followed by a NUL. */
     ht_bytes text, name, data, metadata, trace;
+    /* If not 0, the record is queued only if hti_wire.epoch still has this
+     * value.  This field is not sent. */
+    uint64_t epoch;
 };
 
 #define HTI_RECORD_PARTS 5

@@ -47,7 +47,7 @@ void hti_wire_init(struct hti_wire *wire,
                    const struct hti_wire_ops *ops,
                    void *arg)
 {
-    *wire = (struct hti_wire){.ops = ops, .arg = arg};
+    *wire = (struct hti_wire){.ops = ops, .arg = arg, .epoch = 1};
     pthread_mutex_init(&wire->receiving, NULL);
     pthread_mutex_init(&wire->lock, NULL);
 }
@@ -101,6 +101,10 @@ ht_err hti_wire_send_pieces(struct hti_wire *wire,
         return HT_ETOOBIG;
     }
     pthread_mutex_lock(&wire->lock);
+    if (record->epoch != 0 && record->epoch != wire->epoch) {
+        pthread_mutex_unlock(&wire->lock);
+        return HT_EEXPIRED;
+    }
     err = wire->err != HT_OK                   ? HT_ECLOSED
           : wire->waiting > HTI_WIRE_BYTES_MAX ? HT_EOVERLOAD
           : !reserve(&wire->queued, size)      ? HT_ENOMEM

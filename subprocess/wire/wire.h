@@ -65,6 +65,9 @@ struct hti_wire {
     _Atomic(ht_err) err;    /* HT_OK until the wire breaks */
     _Atomic size_t waiting; /* bytes queued but not yet written */
     _Atomic bool awaited;
+    /* Starts at 1.  The wire's owner increments it to reject the records that
+     * other threads have already decided to send; see hti_record.epoch. */
+    _Atomic uint64_t epoch;
     /* The number of casts, calls, replies, stream messages and signals that
      * have been queued.  These are the records that give an actor work. */
     uint64_t messages;
@@ -76,9 +79,9 @@ void hti_wire_init(struct hti_wire *wire,
                    void *arg);
 void hti_wire_fini(struct hti_wire *wire);
 
-/* Queues a record.  Fails with HT_ETOOBIG, or with HT_ECLOSED if the wire is
- * broken.  Running out of memory breaks the wire, so that the stream never has
- * a gap. */
+/* Queues a record.  Fails with HT_ETOOBIG, with HT_EEXPIRED if its epoch has
+ * passed, or with HT_ECLOSED if the wire is broken.  Running out of memory
+ * breaks the wire, so that the stream never has a gap. */
 ht_err hti_wire_send(struct hti_wire *wire, const struct hti_record *record);
 /* Like hti_wire_send(), but appends `pieces` to the record's `data`. */
 ht_err hti_wire_send_pieces(struct hti_wire *wire,
