@@ -13,6 +13,7 @@
 
 #include "actor/event/enter.h"
 #include "actor/send/user.h"
+#include "actor/state/failed_send.h"
 #include "typed/codec/decode.h"
 #include "typed/pending.h"
 
@@ -413,7 +414,7 @@ void ht_method_forward(const ht_dest *to,
     if (err == HT_OK) {
         err = request_sent(&r, forward(self, &r, method, call));
     }
-    if (err != HT_OK) {
+    if (err != HT_OK && hti_failed_send_excuse_forward(err) != HT_OK) {
         ht_fail(call, err, *ht_reason() ? ht_reason() : ht_strerror(err));
     }
 }

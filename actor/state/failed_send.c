@@ -131,6 +131,17 @@ HTI_RARE ht_err hti_failed_send_to_all(ht_err err,
     return err;
 }
 
+HTI_RARE ht_err hti_failed_send_excuse_forward(ht_err err)
+{
+    struct hti_failed_send *m = hti_last_failed_send();
+
+    if (m == NULL || !m->is_forward || m->err != err) {
+        return err;
+    }
+    m->is_forward = false;
+    return HT_OK;
+}
+
 HTI_RARE ht_err hti_failed_send_of_view(ht_err err, const struct hti_view *view)
 {
     struct hti_failed_send *m = hti_failed_send_init(

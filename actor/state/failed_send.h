@@ -29,8 +29,9 @@ struct hti_failed_send {
     bool is_cast_to_all;
     /* A read from a stream failed, but the stream itself did not. */
     bool is_read;
-    bool has_reply; /* the call succeeded, but its reply is unreadable */
-    uint32_t ms;    /* how long the last attempt waited */
+    bool has_reply;  /* the call succeeded, but its reply is unreadable */
+    bool is_forward; /* ht_forward() could not pass a cast on */
+    uint32_t ms;     /* how long the last attempt waited */
     uint32_t tries;
     /* Target of the last attempt; pid is 0 if it was sent to a name. */
     ht_ref to;
@@ -70,6 +71,11 @@ hti_failed_send_to_dest(ht_err err, const ht_dest *to, const char *method);
 ht_err
 hti_failed_send_to_all(ht_err err, const ht_dest *to, const char *method);
 ht_err hti_failed_send_of_view(ht_err err, const struct hti_view *view);
+
+/* Returns HT_OK if `err` is that of the last failed send and that was a forward
+ * of a cast, and otherwise returns `err`.  A callback may return the result of
+ * ht_forward() directly, and must not fail because its destination is gone. */
+ht_err hti_failed_send_excuse_forward(ht_err err);
 
 /* Clears this thread's last failed send and hti_start_code, so that neither is
  * mistaken for the cause of `err`.  Returns `err`. */

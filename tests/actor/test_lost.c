@@ -159,10 +159,13 @@ static ht_err forward_until_one_is_dropped(ht_actor *self, void *arg)
 
     (void)arg;
     for (unsigned i = 0; node->dropped == 0; i++) {
+        ht_err err;
+
         CHECK(i < 100);
         transcript_expect(0, "HT-CAST-LOST", "");
-        CHECK_OK(ht_forward(self, (ht_call){0}, &(ht_dest){.ref = target},
-                            "Job", large, sizeof(large)));
+        err = ht_forward(self, (ht_call){0}, &(ht_dest){.ref = target}, "Job",
+                         large, sizeof(large));
+        CHECK_ERR(err, node->dropped == 0 ? HT_OK : HT_EBUSY);
     }
     return HT_OK;
 }

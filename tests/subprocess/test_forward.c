@@ -161,10 +161,12 @@ TEST(test_casts_far_above_the_limit_are_dropped_and_counted)
         hold(true);
         before = a.node->dropped;
         for (accepted = 0; a.node->dropped == before; accepted++) {
+            ht_err err = HT_OK;
+
             CHECK(accepted < 100);
-            AS(&a,
-               CHECK_OK(ht_forward(self, (ht_call){0}, &(ht_dest){.ref = to_c},
-                                   "J", large, sizeof(large))));
+            AS(&a, err = ht_forward(self, (ht_call){0}, &(ht_dest){.ref = to_c},
+                                    "J", large, sizeof(large)));
+            CHECK_ERR(err, a.node->dropped == before ? HT_OK : HT_EBUSY);
             settle();
         }
         hold(false);
