@@ -37,9 +37,12 @@ static bool move(struct hti_wire *from, struct hti_wire *to, size_t max)
 
 static bool ask(void *arg, struct hti_wire *questions)
 {
-    const struct sim_process *p = arg;
+    struct sim_process *p = arg;
     struct hti_wire *parent = hti_child_process_questions(p->child);
 
+    if (p->on_question != NULL) {
+        p->on_question(p);
+    }
     return move(questions, parent, SIZE_MAX) &&
            move(parent, questions, SIZE_MAX);
 }

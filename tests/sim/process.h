@@ -15,6 +15,8 @@ struct sim_process {
     struct sim_event pump; /* must be first: we cast between the two structs */
     struct sim_node *node, *parent;
     unsigned delay_ms; /* the longest pause between two transfers */
+    /* Called whenever the subprocess asks its parent something, or NULL. */
+    void (*on_question)(struct sim_process *p);
     /* private */
     struct hti_configured_subprocess *subprocess;
     struct hti_child_process *child;

@@ -9,7 +9,7 @@
  * Every accepted job must be handled exactly once, and every handled call must
  * be answered.  The exceptions are a job whose sender got an error, one whose
  * link has died, and one whose node has reported a cut.  Only a fault may cause
- * such a report.  late_nodes_for() describes one more exception.
+ * such a report.
  *
  * For the program's arguments, see sim_main(). */
 #include "tests/lib/check.h"
@@ -46,9 +46,8 @@ struct job {
     unsigned handled_at; /* one bit for each place */
     unsigned replies;
     ht_err reply;
-    unsigned late_nodes; /* see late_nodes_for() */
-    ht_call call;        /* its receiver's handle for the reply */
-    struct job *cause;   /* the job that its sender was handling, or NULL */
+    ht_call call;      /* its receiver's handle for the reply */
+    struct job *cause; /* the job that its sender was handling, or NULL */
 };
 
 struct place {
@@ -56,7 +55,6 @@ struct place {
     ht_ref source, workers[PLACES];
     unsigned every_ms, burst; /* its source sends up to `burst` jobs per tick */
     unsigned work_ms;         /* the longest time that its worker needs */
-    unsigned owed[NODES];     /* its worker's open calls from each node */
     unsigned step;            /* see step_of() */
 };
 
@@ -110,7 +108,6 @@ static unsigned place_of(ht_actor *self)
 static void finish(ht_actor *self, const struct job *job)
 {
     if (job != NULL && job->is_call) {
-        run.places[place_of(self)].owed[node_of(job->from)]--;
         (void)ht_reply_ok(self, job->call, NULL, 0);
     }
 }
@@ -165,33 +162,17 @@ static size_t transmit(ht_actor *self, struct job *job)
     if (job->is_call) {
         to.tries = 1 + roll(3);
         err = ht_ask_async(self, &to, "Job", bytes, len, on_reply, job, NULL);
-    } else if (job->cause == NULL || roll(3) != 0) {
+    } else if (job->cause == NULL || roll(2) == 0) {
         err = ht_cast_to(node, &to, "Job", bytes, len);
+    } else if (roll(2) == 0) {
+        to.timeout_ms = 1 + roll(100); /* the longest pause */
+        err = ht_forward(self, (ht_call){0}, &to, "Job", bytes, len);
     } else {
         /* Workers that wait for each other's mailboxes must time out. */
         to.timeout_ms = 1 + roll(100);
         err = ht_cast_wait(node, &to, "Job", bytes, len);
     }
     return err == HT_OK;
-}
-
-/* Returns a bit for each other node that has finished its drain, and to which
- * the place's worker owes a reply.  A node's last casts can lead to such a
- * call.  The worker may then still cast to that node, but nothing keeps the
- * receiver from ending.  See the known weaknesses in docs/limits.md. */
-static unsigned late_nodes_for(unsigned place)
-{
-    unsigned nodes = 0;
-
-    for (unsigned i = 0; i < NODES; i++) {
-        const ht_node *node = runtime_of(i);
-
-        if (i != node_of(place) && run.places[place].owed[i] > 0 &&
-            (node == NULL || (node->retires && !node->finishing))) {
-            nodes |= 1u << i;
-        }
-    }
-    return nodes;
 }
 
 /* Sends a job like `model`.  Returns whether a reply is to be expected. */
@@ -206,9 +187,6 @@ static bool send_job(ht_actor *self, struct job model)
     *job = model;
     job->accepted = transmit(self, job);
     job->sent_ms = run.sim.now_ms;
-    if (job->cause != NULL && !job->is_call) {
-        job->late_nodes = late_nodes_for(job->from);
-    }
     sim_note(&run.sim, "job %td, a %s from %u to %u, has %zu receivers",
              job - jobs, job->is_call ? "call" : "cast", job->from, job->to,
              job->accepted);
@@ -231,7 +209,6 @@ static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
     job->handled_at |= 1u << place;
     job->handled_ms = run.sim.now_ms;
     job->call = call;
-    run.places[place].owed[node_of(job->from)] += job->is_call;
     if (ms > 0) {
         (void)!ht_sleep(self, ms);
     }
@@ -599,8 +576,7 @@ static bool is_excused(const struct job *job)
 
     for (unsigned to = 0; to < NODES; to++) {
         if (job->to == ANYWHERE || node_of(job->to) == to) {
-            is |= run.has_cut[to] || run.has_died[from][to] ||
-                  (job->late_nodes & 1u << to) != 0;
+            is |= run.has_cut[to] || run.has_died[from][to];
         }
     }
     return is;
