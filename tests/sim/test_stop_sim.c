@@ -667,13 +667,13 @@ TEST(test_a_stop_loses_no_accepted_work)
     CHECK(totals.refused > 0 && totals.excused < totals.handled / 100);
 }
 
-/* With the first two seeds, a call with `tries` was cut off while its caller
- * was finishing.  With the last, a peer is frozen during the closing flush. */
-TEST(test_seeds_that_have_found_faults)
+/* With the first two seeds, an actor that owes a node a reply casts to it while
+ * its actors end.  The last fails if a flush gives a frozen peer only 1 s. */
+TEST(test_seeds_with_rare_events)
 {
-    CHECK(run_seed(56, false));
-    CHECK(run_seed(200, false));
-    CHECK(run_seed(110, false));
+    CHECK(run_seed(191, false));
+    CHECK(run_seed(196, false));
+    CHECK(run_seed(66, false));
 }
 
 int main(int argc, char **argv)
