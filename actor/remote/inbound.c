@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/call/call_back.h"
 #include "actor/call/shed.h"
 #include "actor/event/relation.h"
 #include "actor/groups/find.h"
@@ -260,20 +261,16 @@ static HTI_RARE bool is_admitted_when_closed(ht_node *node,
     return a == NULL || is_open || awaits_reply_from(node, origin->caller);
 }
 
-HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
-                                    const struct hti_origin *origin,
-                                    const struct hti_rights *rights,
-                                    const struct hti_view *view,
-                                    uint32_t timeout_ms)
+static ht_err deliver_call(ht_node *node,
+                           const struct hti_origin *origin,
+                           const struct hti_rights *rights,
+                           const struct hti_view *view,
+                           uint32_t timeout_ms)
 {
     struct hti_msg_call call = {.origin = *origin, .deadline_ns = UINT64_MAX};
     struct hti_view adopted;
     ht_trace trace;
 
-    if (HTI_SELDOM(node->is_closed) &&
-        !is_admitted_when_closed(node, origin, view)) {
-        return no_receiver_error(node, rights, view);
-    }
     if (timeout_ms != HT_INFINITE) {
         call.deadline_ns = hti_deadline_after(hti_recent(node), timeout_ms);
         hti_shed_stamp(&call, timeout_ms);
@@ -286,6 +283,28 @@ HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
         view = &adopted;
     }
     return deliver(node, origin->caller, rights, view, &call);
+}
+
+HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
+                                    const struct hti_origin *origin,
+                                    const struct hti_rights *rights,
+                                    const struct hti_view *view,
+                                    uint32_t timeout_ms)
+{
+    if (HTI_SELDOM(node->is_closed) &&
+        !is_admitted_when_closed(node, origin, view)) {
+        return no_receiver_error(node, rights, view);
+    }
+    return deliver_call(node, origin, rights, view, timeout_ms);
+}
+
+HTI_RARE ht_err hti_rt_deliver_call_back(ht_node *node,
+                                         const struct hti_origin *origin,
+                                         const struct hti_rights *rights,
+                                         const struct hti_view *view,
+                                         uint32_t timeout_ms)
+{
+    return deliver_call(node, origin, rights, view, timeout_ms);
 }
 
 /* ---- broadcasts ---------------------------------------------------------- */

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* call_back.h - lets an actor that owes a node a reply call that node back
+ * after it has closed (node/stop.c).
+ *
+ * The closed node knows which actor it has called, but that actor may have
+ * passed the call on, as a pool does.  The node of the actor that now owes the
+ * reply therefore marks such a *call back*. */
+#ifndef HTI_ACTOR_CALL_CALL_BACK_H
+#define HTI_ACTOR_CALL_CALL_BACK_H
+
+#include "actor/runtime.h"
+
+/* Returns the node that waits for the reply to a call.  An entity gets its
+ * calls from a local layer, so only the caller's ref names that node. */
+static inline uint64_t hti_owed_node(const struct hti_origin *origin)
+{
+    return hti_is_of_layer(origin) ? origin->caller.node : origin->node;
+}
+
+/* Returns whether a call that this thread sends to the peer is a call back. */
+bool hti_rt_calls_back(ht_node *node, uint64_t peer);
+
+/* Like hti_rt_deliver_call(), but also delivers the call if this node has
+ * closed. */
+ht_err hti_rt_deliver_call_back(ht_node *node,
+                                const struct hti_origin *origin,
+                                const struct hti_rights *rights,
+                                const struct hti_view *view,
+                                uint32_t timeout_ms);
+
+#endif /* HTI_ACTOR_CALL_CALL_BACK_H */
