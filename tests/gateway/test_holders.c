@@ -18,6 +18,9 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
         CHECK_OK(ht_reply_more(self, call, "one", 3));
         CHECK_OK(ht_reply_more(self, call, "two", 3));
     }
+    if (strcmp(ht_msg_variant(msg), "Miss") == 0) {
+        return ht_reply_error(self, call, HT_ENOPROC, NULL);
+    }
     (void)ht_reply_ok(self, call, NULL, 0);
     return HT_OK;
 }
@@ -82,6 +85,15 @@ TEST(test_a_name_that_is_spelt_out_will_be_back)
     assert_int_equal(handled, 1);
 }
 
+/* A client would repeat a call that has run if it were told HT_EBUSY. */
+TEST(test_the_error_of_a_holder_is_not_taken_for_a_move)
+{
+    START(HOLDER("leader"));
+    hold("leader");
+    assert_int_equal(post("/call/global:leader/Miss"), 404);
+    assert_int_equal(handled, 1);
+}
+
 /* A closed node refuses calls while its singleton still holds the name. */
 TEST(test_a_holder_on_a_closed_node_will_be_back)
 {
@@ -95,7 +107,7 @@ TEST(test_a_holder_on_a_closed_node_will_be_back)
     CHECK_OK(ht_spawn(far, &(ht_actor_spec){.behavior = &behavior}, &leader));
     CHECK_OK(ht_group_join(far, HT_GLOBAL_SCOPE, "leader", leader));
     CHECK_OK(ht_connect_wait(gate.node, node_address(far, address), NULL));
-    assert_int_equal(post("/call/global:leader/Ask"), 200);
+    assert_int_equal(post("/call/global:leader/Miss"), 404);
     CHECK_OK(ht_node_drain(far, PATIENCE_MS));
     CHECK(ht_is_alive(far, leader));
     assert_int_equal(post("/call/global:leader/Ask"), 503);
