@@ -118,6 +118,38 @@ async def main():
 
 asyncio.run(main())
 """
+AUDITOR = """
+import asyncio, contextlib, dataclasses, hardtack
+
+@dataclasses.dataclass
+class Done:
+    pass
+
+audited = asyncio.Event()
+
+class Job(hardtack.Actor):
+    @hardtack.cast
+    async def run(self) -> None:
+        with contextlib.suppress(hardtack.Closed):  # The stop ends this iterator.
+            async for _ in self.node.follow("jobs"):
+                open("runs", "w").close()
+        self.node.publish("audit", Done())
+        await audited.wait()
+
+async def audit(node):
+    with contextlib.suppress(hardtack.Closed):
+        async for _ in node.subscribe("audit"):
+            open("audited", "w").close()
+            audited.set()
+    audited.set()
+
+async def main():
+    async with hardtack.Node() as node:
+        node.spawn(Job(), name="job", groups=["jobs"])
+        await asyncio.gather(audit(node), node.serve())
+
+asyncio.run(main())
+"""
 STUCK = """
 import asyncio, hardtack
 
@@ -197,6 +229,16 @@ class Subprocess(Case):
         parent.terminate()
         self.assertEqual(await parent.wait(), 0)
         self.assertNotRegex((work / "log").read_text(), "HT-NODE-CUT|HT_ETIMEDOUT")
+
+    async def test_the_program_gets_what_the_remaining_work_publishes(self):
+        work = folder()
+        parent, node = await self.start(work, AUDITOR)
+        await until(lambda: node.members("jobs"))
+        await node.actor("job", timeout=PATIENCE).Run.cast()
+        await until((work / "runs").exists)
+        parent.terminate()
+        self.assertEqual(await parent.wait(), 0)
+        self.assertTrue((work / "audited").exists(), (work / "log").read_text())
 
     async def test_a_cut_leaves_time_for_the_stop_hooks(self):
         work = folder()

@@ -9,6 +9,7 @@ from typing import Any
 from . import errors
 from .actors import Actor, with_role
 from .exits import WIRE_REF
+from .link import current
 from .runner import UNFINISHED_MAX
 from .schema import Ref
 
@@ -34,6 +35,11 @@ class Feed(Actor):
 
     def __init__(self) -> None:
         self.queue: asyncio.Queue[Any] = asyncio.Queue(UNFINISHED_MAX)
+        self._opened_by = current.get()
+
+    def _delays_drain(self) -> bool:
+        """Returns whether nobody keeps up with the iterator, or the handler that has opened it is still running."""
+        return self.queue.full() or (self._opened_by is not None and self._opened_by.task is not None)
 
     async def on_stop(self) -> None:
         if self.queue.full():
