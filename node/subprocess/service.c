@@ -169,9 +169,10 @@ static void fill_subprocess(struct hti_arena *memory,
     out->rollbacks = sub->counts.rollbacks;
     out->draining = hti_subprocess_draining(sub);
     /* The longest that an upgrade can take without reporting progress: the file
-     * is read, the new version starts and goes through probation, and the
-     * previous version restarts. */
-    out->change_ms = 2 * (uint64_t)sub->manager->server->settings->c.drain_ms +
+     * is read, the new version starts, the old process finishes its work, the
+     * new version takes over and goes through probation, and the previous
+     * version restarts. */
+    out->change_ms = 5 * (uint64_t)sub->manager->server->settings->c.drain_ms +
                      (probation_ms != HT_INFINITE ? probation_ms : 0) +
                      HTI_READING_MS;
     if (sub->serving != NULL) {

@@ -9,6 +9,7 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 
+#include "actor/groups/groups.h"
 #include "actor/inspect/inspect.h"
 #include "actor/mailbox/control.h"
 #include "actor/mailbox/inbox.h"
@@ -209,6 +210,32 @@ void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
     } else if (node->retires) {
         (void)!hti_retire_child(node, pid);
     }
+}
+
+static bool is_carried(struct hti_carriage *carriage, uint64_t pid)
+{
+    bool is;
+
+    pthread_mutex_lock(&carriage->lock);
+    is = hti_carried_find(carriage, pid) != NULL;
+    pthread_mutex_unlock(&carriage->lock);
+    return is;
+}
+
+bool hti_uplink_movers_owe_replies(struct hti_uplink *uplink)
+{
+    const ht_actor *a;
+
+    for (uint32_t i = 1; (a = hti_slot_at(uplink->node, i)) != NULL; i++) {
+        if (a->answers_open != 0 &&
+            (hti_slot_work(a) & (HTI_WORK_CALLS | HTI_WORK_ABANDONED)) != 0 &&
+            ((a->traits & HTI_TRAIT_FAR_CHILD) != 0 ||
+             hti_directory_is_global(uplink->node->directory, a->pid)) &&
+            !is_carried(&uplink->carriage, a->pid)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void hti_uplink_listed(void *arg, const struct hti_dir_news *news)

@@ -264,7 +264,9 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
             !atomic_exchange(&node->retires, true)) {
             tell_leaves(uplink);
         }
-        has_work = !hti_work_is_done(node, r->code, true);
+        has_work = ((r->flags & HTI_STOP_PAUSES) != 0 &&
+                    hti_uplink_movers_owe_replies(uplink)) ||
+                   !hti_work_is_done(node, r->code, true);
     }
     if (has_work && (r->flags & HTI_STOP_CLOSED) != 0 &&
         now_ms >= uplink->next_sweep_ms) {

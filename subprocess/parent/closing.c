@@ -6,7 +6,14 @@
  * ended, so they keep accepting work after the promotion.  That work may be in
  * any actor of the process, and may come back to the mover or end with it.  We
  * therefore draw the same boundary as a node that stops (node/stop.c), but
- * around the movers of this one process.  See enum hti_closing for the steps.
+ * around this one process.  See enum hti_closing for the steps.
+ *
+ * A strict upgrade goes through the steps before the promotion, while it can
+ * still fail.  No name has moved by then, so it *pauses* the whole process: all
+ * of its proxies hold their messages.  Nothing that cannot be undone happens in
+ * a pause.  After the promotion, every upgrade closes just the movers, and work
+ * that outlasts the steps is cut.  After a pause, that can only be work that
+ * the pause has held back, and that no successor could take.
  *
  * The proxy of a closed mover holds the calls that arrive.  A keeper then takes
  * over those calls and the mover's names, until the successor claims them.  The
@@ -32,6 +39,11 @@
 #define OPEN_TENTHS   1
 #define CLOSED_TENTHS 4
 #define SEALED_TENTHS 9
+/* Before a pause, the process keeps serving for about as long as a stopping
+ * node does, so that an occasional long job delays no calls.  The pause itself
+ * may last for a whole `drain`. */
+#define UNPAUSED_TENTHS 4
+#define PAUSED_TENTHS   10
 /* The maximum duration of HTI_CLOSING_TICKS. */
 #define TICKS_MS_MAX 1000
 /* How long to wait for an unresponsive peer after withdrawing a mover.  This
@@ -116,6 +128,17 @@ void hti_closing_leave_groups(ht_node *node, uint64_t pid)
     while ((group = group_of(s, NULL)) != NULL) {
         set_member(node, group, pid, false);
     }
+}
+
+static bool is_paused(const struct hti_process_proxy *s)
+{
+    return s->process->is_paused && !s->spec.system;
+}
+
+bool hti_closing_is_closed(const struct hti_process_proxy *s)
+{
+    /* Read the pause first, since a mover is closed before its pause ends. */
+    return is_paused(s) || s->closure != HTI_CLOSURE_NONE;
 }
 
 bool hti_closing_holds(struct hti_process_proxy *s, const ht_msg *msg)
@@ -245,7 +268,8 @@ static bool has_movers(const struct hti_child_process *process)
 {
     const struct hti_process_proxy *s = process->process_proxies;
 
-    while (s != NULL && !is_mover(s)) {
+    while (s != NULL &&
+           (!is_mover(s) || (s->is_carried && !process->replaced))) {
         s = s->hh.next;
     }
     return s != NULL;
@@ -256,6 +280,9 @@ static void close_mover(struct hti_process_proxy *s)
     ht_node *node = s->process->node;
     bool keeps;
 
+    if (!is_mover(s) || s->closure != HTI_CLOSURE_NONE) {
+        return;
+    }
     /* A keeper would lack the mark of a name that a restricted node chose. */
     hti_lock(&node->directory->lock);
     keeps = hti_closing_applies(s) && !s->has_casts &&
@@ -285,25 +312,28 @@ static bool has_all_arrived(struct hti_child_process *process)
 }
 
 /* Returns whether the process has finished everything that it was sent.  While
- * the other actors still owe replies, open calls do not count. */
+ * the other actors still owe replies, open calls do not count.  Before the
+ * promotion, those of the movers do. */
 static bool is_idle(struct hti_child_process *process, bool is_drained)
 {
     bool skips = process->closing == HTI_CLOSING_CLOSED ||
                  process->closing == HTI_CLOSING_SEALED;
     unsigned kinds =
         is_drained ? HTI_WORK_ANY : HTI_WORK_MESSAGES | HTI_WORK_FOLLOWUPS;
+    unsigned flags = HTI_STOP_CLOSED | (skips ? HTI_STOP_SKIPS : 0) |
+                     (process->replaced ? HTI_STOP_REPLACED : HTI_STOP_PAUSES);
     bool is_forwarded = true;
 
     /* Look at the proxies first, because a message moves from there to the
      * process. */
     for (const struct hti_process_proxy *s = process->process_proxies;
          s != NULL; s = s->hh.next) {
-        is_forwarded &= s->closure == HTI_CLOSURE_NONE ||
-                        HTI_LOAD_MESSAGES(s->actor->load) <= s->closed_out;
+        is_forwarded &= !hti_closing_is_closed(s) ||
+                        (s->resumptions == 0 &&
+                         HTI_LOAD_MESSAGES(s->actor->load) <= s->closed_out);
     }
     return hti_child_process_is_idle(process, kinds | HTI_WORK_OF_SINGLETONS,
-                                     HTI_STOP_REPLACED | HTI_STOP_CLOSED |
-                                         (skips ? HTI_STOP_SKIPS : 0)) &&
+                                     flags) &&
            is_forwarded;
 }
 
@@ -329,9 +359,9 @@ enter(struct hti_child_process *process, enum hti_closing step, unsigned tenths)
     process->step_began_ms = ht_now_ms(process->node);
     process->step_ends_ms =
         process->closing_began_ms + process->closing_ms * tenths / 10;
-    for (struct hti_process_proxy *s = process->process_proxies; s != NULL;
-         s = s->hh.next) {
-        if (step == HTI_CLOSING_CLOSED && is_mover(s)) {
+    for (struct hti_process_proxy *s = process->process_proxies;
+         s != NULL && process->replaced; s = s->hh.next) {
+        if (step == HTI_CLOSING_CLOSED) {
             close_mover(s);
         } else if (step == HTI_CLOSING_SEALED &&
                    s->closure == HTI_CLOSURE_WITHDRAWN) {
@@ -343,21 +373,37 @@ enter(struct hti_child_process *process, enum hti_closing step, unsigned tenths)
     }
 }
 
+static uint64_t drain_of(const struct hti_child_process *process)
+{
+    return process->config.drain_ms != 0 ? process->config.drain_ms : DRAIN_MS;
+}
+
+/* Gives the coming steps what is left of `drain` after used_ms. */
+static void start_clock(struct hti_child_process *process, uint64_t used_ms)
+{
+    process->closing_began_ms = ht_now_ms(process->node);
+    process->closing_ms = drain_of(process) - MIN(used_ms, drain_of(process));
+}
+
+/* Starts the steps after the promotion, if they are due.  After a pause, the
+ * movers are already closed, so only a rollover is worth waiting for. */
 static void start(struct hti_child_process *process, bool is_drained)
 {
-    uint64_t now_ms = ht_now_ms(process->node);
-    uint64_t drain_ms =
-        process->config.drain_ms != 0 ? process->config.drain_ms : DRAIN_MS;
-    uint64_t used_ms = now_ms - process->retired_ms;
+    uint64_t used_ms = ht_now_ms(process->node) - process->retired_ms;
+    bool is_due = process->was_paused ? !process->is_rolling_over : is_drained;
 
-    if (!is_drained && (process->level < HTI_LEVEL_OF_WORK ||
-                        used_ms < drain_ms * START_TENTHS / 10)) {
+    if (!is_due && (process->level < HTI_LEVEL_OF_WORK ||
+                    used_ms < drain_of(process) * START_TENTHS / 10)) {
         return;
     }
-    process->closing_began_ms = now_ms;
-    process->closing_ms = used_ms < drain_ms ? drain_ms - used_ms : 0;
-    enter(process, has_movers(process) ? HTI_CLOSING_OPEN : HTI_CLOSING_DONE,
-          OPEN_TENTHS);
+    start_clock(process, used_ms);
+    if (!has_movers(process)) {
+        enter(process, HTI_CLOSING_DONE, 0);
+    } else if (process->was_paused) {
+        enter(process, HTI_CLOSING_CLOSED, CLOSED_TENTHS);
+    } else {
+        enter(process, HTI_CLOSING_OPEN, OPEN_TENTHS);
+    }
 }
 
 /* Moves on to the next step if the current one is complete. */
@@ -372,13 +418,20 @@ static void advance(struct hti_child_process *process, bool is_drained)
         return;
     }
     if (process->closing == HTI_CLOSING_OPEN) {
+        if (!process->replaced) {
+            process->is_paused = true;
+            start_clock(process, 0);
+        }
         enter(process, HTI_CLOSING_CLOSED, CLOSED_TENTHS);
     } else if (process->closing == HTI_CLOSING_CLOSED) {
         enter(process, HTI_CLOSING_TICKS, 0);
         process->step_ends_ms =
             now_ms + MIN(MIN(step_ms, TICKS_MS_MAX), process->closing_ms / 10);
     } else if (process->closing == HTI_CLOSING_TICKS) {
-        enter(process, HTI_CLOSING_SEALED, SEALED_TENTHS);
+        enter(process, HTI_CLOSING_SEALED,
+              process->replaced ? SEALED_TENTHS : PAUSED_TENTHS);
+    } else if (!process->replaced) {
+        enter(process, is_done ? HTI_CLOSING_DONE : HTI_CLOSING_FAILED, 0);
     } else {
         hti_child_process_tell_step(process, HTI_STOP_REPLACED |
                                                  HTI_STOP_RETIRES |
@@ -386,6 +439,95 @@ static void advance(struct hti_child_process *process, bool is_drained)
         enter(process, HTI_CLOSING_DONE, 0);
     }
 }
+
+/* ---- before the promotion ------------------------------------------------ */
+
+/* Ends the steps before the promotion, whether or not it has happened.  If it
+ * has, the movers stay closed, except for those that roll over. */
+static void resume(struct hti_child_process *process)
+{
+    bool was_paused = process->is_paused;
+    struct hti_process_proxy *s;
+
+    process->closing = HTI_CLOSING_NOT_YET;
+    if (!was_paused) {
+        return;
+    }
+    process->was_paused = process->replaced;
+    for (s = process->process_proxies; s != NULL; s = s->hh.next) {
+        if (process->replaced && s->rollover == HTI_ROLLOVER_NONE) {
+            close_mover(s);
+        }
+    }
+    process->is_paused = false;
+    hti_child_process_tell_step(process, 0);
+    for (s = process->process_proxies; s != NULL; s = s->hh.next) {
+        if (s->actor->load != 0) {
+            hti_process_proxy_resume(s);
+        }
+    }
+}
+
+void hti_closing_prepare(struct hti_child_process *process)
+{
+    uint64_t taker = process->phase == HTI_CHILD_PROCESS_PROMOTED &&
+                             !process->wants_retirement
+                         ? process->awaited_by
+                         : 0;
+
+    if (taker != process->closes_for) {
+        resume(process);
+        process->closes_for = taker;
+    }
+    if (taker == 0 || process->closing >= HTI_CLOSING_DONE) {
+        return;
+    }
+    if (process->closing != HTI_CLOSING_NOT_YET) {
+        advance(process, false);
+    } else if (process->level >= HTI_LEVEL_OF_WORK && has_movers(process)) {
+        start_clock(process, 0);
+        enter(process, HTI_CLOSING_OPEN, UNPAUSED_TENTHS);
+    } else {
+        process->closing = HTI_CLOSING_DONE;
+    }
+}
+
+bool hti_closing_await(struct hti_child_process *taker)
+{
+    struct hti_child_process *giver = taker->subprocess->current;
+
+    taker->awaits_giver =
+        taker->wants_all && giver != NULL && giver->has_had_movers &&
+        !giver->wants_retirement &&
+        (giver->closes_for != taker->id || giver->closing != HTI_CLOSING_DONE);
+    if (!taker->awaits_giver) {
+        return true;
+    }
+    if (giver->closes_for != taker->id) {
+        giver->awaited_by = taker->id;
+        hti_child_process_poke(giver);
+    } else if (giver->closing == HTI_CLOSING_FAILED) {
+        hti_wire_break(&taker->wire, HT_EFAILED,
+                       "the old process did not finish its accepted work in "
+                       "time, and keeps running; try again later, raise the "
+                       "setting drain, declare endless work with "
+                       "ht_set_background(), or upgrade with --force, which "
+                       "cuts off unfinished work");
+    }
+    return false;
+}
+
+void hti_closing_cancel(const struct hti_child_process *taker)
+{
+    struct hti_child_process *giver = taker->subprocess->current;
+
+    if (giver != NULL && giver->awaited_by == taker->id) {
+        giver->awaited_by = 0;
+        hti_child_process_poke(giver);
+    }
+}
+
+/* ---- after the promotion ------------------------------------------------- */
 
 bool hti_closing_step(struct hti_child_process *process, bool is_drained)
 {

@@ -162,16 +162,12 @@ static void forward_message(ht_actor *self, ht_msg *msg)
     ht_msg_free(msg);
 }
 
-void hti_process_proxy_take(ht_actor *self, ht_msg *msg)
+static void hold_or_forward(ht_actor *self, ht_msg *msg)
 {
     struct hti_process_proxy *s = self->state;
     bool holds = s->held.first != NULL || must_hold(s);
 
-    hti_mailbox_recharge(self, msg);
-    if (msg->call == NULL) {
-        atomic_store_explicit(&s->has_casts, true, memory_order_relaxed);
-    }
-    if (s->closure != HTI_CLOSURE_NONE && !must_hold(s)) {
+    if (!must_hold(s) && hti_closing_is_closed(s)) {
         holds = hti_closing_holds(s, msg);
         s->closed_out += holds;
     }
@@ -180,6 +176,51 @@ void hti_process_proxy_take(ht_actor *self, ht_msg *msg)
     } else {
         forward_message(self, msg);
     }
+}
+
+void hti_process_proxy_take(ht_actor *self, ht_msg *msg)
+{
+    struct hti_process_proxy *s = self->state;
+
+    hti_mailbox_recharge(self, msg);
+    if (msg->call == NULL) {
+        atomic_store_explicit(&s->has_casts, true, memory_order_relaxed);
+    }
+    hold_or_forward(self, msg);
+}
+
+/* If the proxy has got a successor, it keeps its messages for that. */
+static ht_err on_resume(ht_actor *self, void *letter)
+{
+    struct hti_process_proxy *s = self->state;
+    struct hti_messages held = s->held;
+    ht_msg *msg;
+
+    ht_letter_free(letter);
+    if (SLIST_EMPTY(&s->handovers)) {
+        s->held = (struct hti_messages){0};
+        s->closed_out = 0;
+        while ((msg = shift(&held)) != NULL) {
+            hold_or_forward(self, msg);
+        }
+    }
+    s->resumptions--;
+    return HT_OK;
+}
+
+void hti_process_proxy_resume(struct hti_process_proxy *s)
+{
+    ht_node *node = s->process->node;
+    void *letter = ht_letter_new(0);
+
+    if (letter == NULL) {
+        hti_wire_break(&s->process->wire, HT_ENOMEM,
+                       "there is no memory to resume its actors");
+        return;
+    }
+    s->resumptions++;
+    ht_letter_send(node, (ht_ref){node->local_handle, s->pid}, letter,
+                   on_resume, ht_letter_free);
 }
 
 /* Releases the mailbox space of `count` consumed messages.  The subprocess
@@ -569,7 +610,8 @@ static void terminate(ht_actor *self, const ht_exit *why)
     (void)why;
     release_successors(self);
     hti_mailbox_discharge(self, s->held.load);
-    if (s->closure != HTI_CLOSURE_NONE || s->keeps_until_ms != 0) {
+    if (s->closure != HTI_CLOSURE_NONE || s->closed_out != 0 ||
+        s->keeps_until_ms != 0) {
         refuse_all(self->node, &s->held);
     }
     bounce_all(self->node, &s->held);

@@ -144,9 +144,10 @@ bool hti_child_process_is_idle(struct hti_child_process *process,
         return process->awaited_count == 0;
     }
     pthread_mutex_lock(&process->wire.lock);
-    question.id = (flags & HTI_STOP_REPLACED) == 0 ? process->wire.messages
-                  : (flags & HTI_STOP_SKIPS) != 0  ? process->wire.requests
-                                                   : 0;
+    question.id = (flags & (HTI_STOP_REPLACED | HTI_STOP_PAUSES)) == 0
+                      ? process->wire.messages
+                  : (flags & HTI_STOP_SKIPS) != 0 ? process->wire.requests
+                                                  : 0;
     pthread_mutex_unlock(&process->wire.lock);
     question.id = (question.id << 8 | question.flags) << 16 | kinds;
     if (process->idle_id == question.id) {

@@ -190,6 +190,7 @@ enum hti_record_kind {
 #define HTI_STOP_SKIPS    4u  /* periodic timers skip their ticks */
 #define HTI_STOP_REPLACED 8u  /* an upgrade is closing this process */
 #define HTI_STOP_CUTS     16u /* the upgrade has stopped waiting for the work */
+#define HTI_STOP_PAUSES   32u /* an upgrade may still keep this process */
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS           1u
 #define HTI_KNOWN         2u

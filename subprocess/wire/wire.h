@@ -61,7 +61,7 @@ struct hti_wire {
     void (*wake)(void *carrier);
     void *carrier;
     bool awake;             /* the carrier will call hti_wire_peek() */
-    char why[128];          /* why it broke; constant once `err` is set */
+    char why[256];          /* why it broke; constant once `err` is set */
     _Atomic(ht_err) err;    /* HT_OK until the wire breaks */
     _Atomic size_t waiting; /* bytes queued but not yet written */
     _Atomic bool awaited;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An upgrade finishes the jobs of the old process's singletons and remote children.  mover_plugin.c explains the words."""
+"""An upgrade finishes the jobs of the old process's singletons and remote children, or fails.  mover_plugin.c explains the words."""
 import json
 import signal
 
@@ -21,16 +21,18 @@ def await_more_jobs(office):
     until("newer jobs are done", lambda: counts(office)["done"] > before)
 
 
-def start_pipeline(scene, words, *args):
+def start_pipeline(scene, words, drain="10s"):
     """Returns the node of the front and that of the office, once jobs are flowing."""
-    store = ("--kv-directory", "store", "--kv-bootstrap") if "singleton" in words else ()
+    store = ("--kv-directory", "store", "--kv-bootstrap") if "singleton" in words or "plain" in words else ()
     office = scene.node("office", "--load", f"{scene.plugin('mover')}:office {words}", *store)
-    node = host(scene, "a", words, "--connect", office.address(), *args)
+    node = host(scene, "a", words, "--connect", office.address(), "--drain", drain)
     if "members" in words:
         until("both fronts run", lambda: len(office.members("fronts")) == 2)
     else:
         front = "global:front" if "singleton" in words else "front"
         until("the front runs", lambda: office.run("call", "--raw", "00", front, "Ping", code=None).code == 0)
+    if "plain" in words:
+        until("the singleton runs", lambda: office.run("call", "--raw", "00", "global:idle", "Ping", code=None).code == 0)
     counts(office, "Start")
     await_more_jobs(office)
     return node, office
@@ -51,6 +53,8 @@ def count_after_upgrade(node, office):
 @named_scenario("calls_wait_for_a_remote_child", "child")
 @named_scenario("a_closed_singleton_is_called_back", "singleton unlinked callback")
 @named_scenario("a_poller_does_not_hold_up_a_child", "child poller")
+@named_scenario("a_background_call_does_not_hold_up_a_child", "child watched declared")
+@named_scenario("calls_wait_for_a_busy_actor_beside_a_singleton", "plain")
 @named_scenario("members_roll_over_after_their_workers", "members")
 def no_call_fails(scene, words):
     node, office = start_pipeline(scene, words)
@@ -59,6 +63,13 @@ def no_call_fails(scene, words):
     equal(last["failed"], 0, "failed calls")
     if "members" not in words:
         equal(last["misplaced"], 0, "calls out of order")
+
+
+@scenario
+def a_forced_upgrade_still_finishes_the_jobs(scene):
+    node, office = start_pipeline(scene, "singleton")
+    node.run("upgrade", "shop", "--force")
+    equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
 
 
 @named_scenario("casts_to_a_singleton_are_done_or_refused", "singleton casts")
@@ -80,10 +91,42 @@ def waiting_calls_are_retried_on_another_node(scene):
     equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
 
 
-@scenario
-def endless_work_is_cut_with_an_error(scene):
-    node, office = start_pipeline(scene, "singleton endless tries", "--drain", "5s")
+def expect_refusal(node):
+    pid = running(node)["pid"]
+    error = node.run("upgrade", "shop", code=1).err
+    for part in ("did not finish its accepted work", "drain", "ht_set_background()", "--force, which cuts off unfinished work"):
+        contains(error, part)
+    equal(running(node)["pid"], pid, "the serving process")
+
+
+@named_scenario("a_long_job_keeps_the_old_singleton", "singleton")
+@named_scenario("a_long_job_keeps_the_old_child_and_its_casts", "child casts")
+@named_scenario("a_long_job_keeps_the_old_members", "members")
+def a_refused_upgrade_loses_nothing(scene, words):
+    node, office = start_pipeline(scene, words, "5s")
+    counts(office, "Freeze")
+    expect_refusal(node)
+    counts(office, "Thaw")
+    last = count_after_upgrade(node, office)
+    equal(last["failed"], 0, "failed calls and casts")
+    if "members" not in words:
+        equal(last["misplaced"], 0, "calls out of order")
     node.run("upgrade", "shop")
+
+
+@scenario
+def an_undeclared_open_call_keeps_the_old_child(scene):
+    node, office = start_pipeline(scene, "child watched", "5s")
+    expect_refusal(node)
+    equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
+
+
+@scenario
+def endless_work_is_cut_only_by_force(scene):
+    node, office = start_pipeline(scene, "singleton endless tries", "5s")
+    expect_refusal(node)
+    await_more_jobs(office)
+    node.run("upgrade", "shop", "--force")
     running(node)
     await_more_jobs(office)
     contains(node.log(), "HT-NODE-CUT")

@@ -7,6 +7,7 @@
  * the worker is never idle.  It answers these calls:
  *
  *   Start, Pause  start and stop sending jobs
+ *   Freeze, Thaw  stop and restart the database's replies
  *   Report        replies with its counts, as JSON
  *
  * The plugin's argument is a list of words:
@@ -15,17 +16,21 @@
  *   singleton  the front is a singleton
  *   child      the front is a named remote child of the office's node
  *   members    there are two such children without names, in a group
+ *   plain      the front is a plain named actor, beside an idle singleton
  *   unlinked   the worker is not linked to the front
  *   casts      the jobs are casts, instead of calls
  *   tries      the calls are retried
  *   callback   the database calls the front before it replies
  *   poller     the front polls the database without a pause, from its init
  *   endless    each job also starts a call that is never answered
+ *   watched    from Start on, the front keeps a call of the office open
+ *   declared   the front declares that call as background work
  */
 #include <hardtack/kind.h>
 #include <hardtack/kv.h>
 #include <hardtack/plugin.h>
 #include <hardtack/stop.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,6 +40,7 @@
 #define PATIENCE_MS  60000
 
 static char words[128];
+static atomic_bool is_frozen;
 static const ht_dest database = {.name = "database", .timeout_ms = PATIENCE_MS};
 
 static bool has(const char *word)
@@ -50,7 +56,7 @@ static bool is(const ht_msg *msg, const char *method)
 static ht_dest front_address(void)
 {
     return (ht_dest){.global = has("singleton") ? "front" : NULL,
-                     .name = has("child") ? "front" : NULL,
+                     .name = has("child") || has("plain") ? "front" : NULL,
                      .group = has("members") ? "fronts" : NULL,
                      .tries = has("tries") ? 1000 : 0,
                      .timeout_ms = PATIENCE_MS};
@@ -117,6 +123,7 @@ static ht_err open_front(ht_actor *self, void *arg)
     if (err == HT_OK && has("members")) {
         err = ht_group_join(node, NULL, "fronts", ht_self(self));
     }
+    ht_set_background(self, has("declared"));
     if (has("poller")) {
         poll_again(self, NULL, NULL);
     }
@@ -129,6 +136,9 @@ static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
     const ht_ref *worker = ht_state(self);
     ht_err err = HT_OK;
 
+    if (is(msg, "Watch")) {
+        return HT_OK;
+    }
     if (is(msg, "Add")) {
         err = ht_cast(node, *worker, "Do", NULL, 0);
     } else if (is(msg, "Result")) {
@@ -142,10 +152,17 @@ static ht_err start_front(ht_node *node)
 {
     static const ht_behavior front = {
         .init = open_front, .handle = serve, .terminate = free_ref};
+    static const ht_behavior idle = {.handle = serve};
+    const ht_actor_spec spec = {.name = "front", .behavior = &front};
 
+    if (has("plain")) {
+        ht_err err = ht_singleton_start(
+            node, &(ht_actor_spec){.name = "idle", .behavior = &idle});
+
+        return err == HT_OK ? ht_spawn(node, &spec, NULL) : err;
+    }
     return has("singleton")
-               ? ht_singleton_start(node, &(ht_actor_spec){.name = "front",
-                                                           .behavior = &front})
+               ? ht_singleton_start(node, &spec)
                : ht_kind_add(node, &(ht_kind_spec){.name = "front",
                                                    .actor.behavior = &front});
 }
@@ -174,6 +191,9 @@ static ht_err on_put_due(ht_actor *self, const ht_event *event)
 {
     const ht_dest front = front_address();
 
+    if (is_frozen) {
+        return ht_timer_start(self, DATABASE_MS, 0, event->u.timer.arg, NULL);
+    }
     if (has("callback")) {
         return ht_ask_async(self, &front, "Ping", NULL, 0, finish_put,
                             event->u.timer.arg, NULL);
@@ -229,6 +249,12 @@ static ht_err keep_books(ht_actor *self, const ht_msg *msg, ht_call call)
     char text[128];
     int len;
 
+    if (is(msg, "Start") && has("watched")) {
+        const ht_dest front = front_address();
+
+        (void)!ht_ask_async(self, &front, "Watch", NULL, 0, ignore, NULL, NULL);
+    }
+    is_frozen = is(msg, "Freeze") || (is_frozen && !is(msg, "Thaw"));
     office.done += is(msg, "Done");
     office.sends = is(msg, "Start") || (office.sends && !is(msg, "Pause"));
     len = snprintf(
@@ -259,7 +285,7 @@ static ht_err start_office(ht_node *node)
         err = ht_spawn(
             node, &(ht_actor_spec){.name = "office", .behavior = &books}, NULL);
     }
-    return err == HT_OK && !has("singleton")
+    return err == HT_OK && (has("child") || has("members"))
                ? ht_supervisor_start(node, &tree, NULL)
                : err;
 }
