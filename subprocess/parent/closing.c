@@ -495,12 +495,13 @@ void hti_closing_prepare(struct hti_child_process *process)
 bool hti_closing_await(struct hti_child_process *taker)
 {
     struct hti_child_process *giver = taker->subprocess->current;
-
-    taker->awaits_giver =
+    bool awaits =
         taker->wants_all && giver != NULL && giver->has_had_movers &&
         !giver->wants_retirement &&
         (giver->closes_for != taker->id || giver->closing != HTI_CLOSING_DONE);
-    if (!taker->awaits_giver) {
+
+    taker->awaits_giver = awaits;
+    if (!awaits) {
         return true;
     }
     if (giver->closes_for != taker->id) {
