@@ -11,9 +11,13 @@
  * A strict upgrade goes through the steps before the promotion, while it can
  * still fail.  No name has moved by then, so it *pauses* the whole process: all
  * of its proxies hold their messages.  Nothing that cannot be undone happens in
- * a pause.  After the promotion, every upgrade closes just the movers, and work
- * that outlasts the steps is cut.  After a pause, that can only be work that
- * the pause has held back, and that no successor could take.
+ * a pause.  For the first `drain`, a pause is brief, and the steps start again
+ * if it was too short, so one long job makes no other call time out.  The last
+ * pause may take a whole `drain`.
+ *
+ * After the promotion, every upgrade closes just the movers, and work that
+ * outlasts the steps is cut.  After a pause, that can only be work that the
+ * pause has held back, and that no successor could take.
  *
  * The proxy of a closed mover holds the calls that arrive.  A keeper then takes
  * over those calls and the mover's names, until the successor claims them.  The
@@ -39,11 +43,9 @@
 #define OPEN_TENTHS   1
 #define CLOSED_TENTHS 4
 #define SEALED_TENTHS 9
-/* Before a pause, the process keeps serving for about as long as a stopping
- * node does, so that an occasional long job delays no calls.  The pause itself
- * may last for a whole `drain`. */
-#define UNPAUSED_TENTHS 4
-#define PAUSED_TENTHS   10
+#define PAUSED_TENTHS 10
+/* The maximum duration of a brief pause. */
+#define BRIEF_MS 1000
 /* The maximum duration of HTI_CLOSING_TICKS. */
 #define TICKS_MS_MAX 1000
 /* How long to wait for an unresponsive peer after withdrawing a mover.  This
@@ -311,6 +313,11 @@ static bool has_all_arrived(struct hti_child_process *process)
            node->remote->flush(node->remote_arg, &process->flush);
 }
 
+static uint64_t drain_of(const struct hti_child_process *process)
+{
+    return process->config.drain_ms != 0 ? process->config.drain_ms : DRAIN_MS;
+}
+
 /* Returns whether the process has finished everything that it was sent.  While
  * the other actors still owe replies, open calls do not count.  Before the
  * promotion, those of the movers do. */
@@ -373,11 +380,6 @@ enter(struct hti_child_process *process, enum hti_closing step, unsigned tenths)
     }
 }
 
-static uint64_t drain_of(const struct hti_child_process *process)
-{
-    return process->config.drain_ms != 0 ? process->config.drain_ms : DRAIN_MS;
-}
-
 /* Gives the coming steps what is left of `drain` after used_ms. */
 static void start_clock(struct hti_child_process *process, uint64_t used_ms)
 {
@@ -406,6 +408,12 @@ static void start(struct hti_child_process *process, bool is_drained)
     }
 }
 
+/* Returns whether the clock was started within the upgrade's first `drain`. */
+static bool is_early(const struct hti_child_process *process)
+{
+    return process->closing_began_ms < process->awaited_ms + drain_of(process);
+}
+
 /* Moves on to the next step if the current one is complete. */
 static void advance(struct hti_child_process *process, bool is_drained)
 {
@@ -421,12 +429,14 @@ static void advance(struct hti_child_process *process, bool is_drained)
         if (!process->replaced) {
             process->is_paused = true;
             start_clock(process, 0);
+            if (is_early(process)) {
+                process->closing_ms = MIN(process->closing_ms, BRIEF_MS);
+            }
         }
         enter(process, HTI_CLOSING_CLOSED, CLOSED_TENTHS);
     } else if (process->closing == HTI_CLOSING_CLOSED) {
         enter(process, HTI_CLOSING_TICKS, 0);
-        process->step_ends_ms =
-            now_ms + MIN(MIN(step_ms, TICKS_MS_MAX), process->closing_ms / 10);
+        process->step_ends_ms = now_ms + MIN(step_ms, TICKS_MS_MAX);
     } else if (process->closing == HTI_CLOSING_TICKS) {
         enter(process, HTI_CLOSING_SEALED,
               process->replaced ? SEALED_TENTHS : PAUSED_TENTHS);
@@ -478,15 +488,19 @@ void hti_closing_prepare(struct hti_child_process *process)
     if (taker != process->closes_for) {
         resume(process);
         process->closes_for = taker;
+        process->awaited_ms = ht_now_ms(process->node);
     }
     if (taker == 0 || process->closing >= HTI_CLOSING_DONE) {
         return;
     }
     if (process->closing != HTI_CLOSING_NOT_YET) {
         advance(process, false);
+        if (process->closing == HTI_CLOSING_FAILED && is_early(process)) {
+            resume(process);
+        }
     } else if (process->level >= HTI_LEVEL_OF_WORK && has_movers(process)) {
         start_clock(process, 0);
-        enter(process, HTI_CLOSING_OPEN, UNPAUSED_TENTHS);
+        enter(process, HTI_CLOSING_OPEN, OPEN_TENTHS);
     } else {
         process->closing = HTI_CLOSING_DONE;
     }

@@ -4,7 +4,7 @@ import json
 import signal
 
 from harness import contains, equal, named_scenario, scenario, until
-from harness.subprocesses import call, configure, running
+from harness.subprocesses import call, configure, in_background, outcome, running
 
 
 def host(scene, name, words, *args):
@@ -63,6 +63,16 @@ def no_call_fails(scene, words):
     equal(last["failed"], 0, "failed calls")
     if "members" not in words:
         equal(last["misplaced"], 0, "calls out of order")
+
+
+@scenario
+def a_long_call_makes_no_other_call_time_out(scene):
+    node, office = start_pipeline(scene, "plain bystander hasty", "12s")
+    slow = in_background(office, "call", "--raw", "00", "bystander", "Slow")
+    until("the long call is open", lambda: counts(office)["slow"])
+    node.run("upgrade", "shop")
+    equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
+    equal(outcome(slow)[1], 0, "the status of the long call")
 
 
 @scenario

@@ -22,6 +22,11 @@
  *   tries      the calls are retried
  *   callback   the database calls the front before it replies
  *   poller     the front polls the database without a pause, from its init
+ *   looping    a helper of the front does that with blocking calls
+ *   consumer   there is also a singleton that does so in its own init
+ *   tasks      the front spawns a task for each job, which does it in its init
+ *   bystander  the plain actor "bystander" answers Slow after a long job
+ *   hasty      the office's calls time out sooner than that job ends
  *   endless    each job also starts a call that is never answered
  *   watched    from Start on, the front keeps a call of the office open
  *   declared   the front declares that call as background work
@@ -37,10 +42,13 @@
 
 #define JOB_EVERY_MS 20
 #define DATABASE_MS  300
+#define POLL_MS      1
 #define PATIENCE_MS  60000
+#define HASTY_MS     4000
+#define SLOW_MS      11000
 
 static char words[128];
-static atomic_bool is_frozen;
+static atomic_bool is_frozen, has_slow_call;
 static const ht_dest database = {.name = "database", .timeout_ms = PATIENCE_MS};
 
 static bool has(const char *word)
@@ -59,7 +67,7 @@ static ht_dest front_address(void)
                      .name = has("child") || has("plain") ? "front" : NULL,
                      .group = has("members") ? "fronts" : NULL,
                      .tries = has("tries") ? 1000 : 0,
-                     .timeout_ms = PATIENCE_MS};
+                     .timeout_ms = has("hasty") ? HASTY_MS : PATIENCE_MS};
 }
 
 static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
@@ -112,16 +120,57 @@ static void poll_again(ht_actor *self, const ht_reply *reply, void *arg)
                         NULL);
 }
 
+static ht_err call_database(ht_actor *self, const char *method)
+{
+    ht_reply reply;
+    ht_err err =
+        ht_ask_wait(ht_actor_node(self), &database, method, NULL, 0, &reply);
+
+    ht_reply_fini(&reply);
+    return err;
+}
+
+static ht_err poll_in_a_loop(ht_actor *self, void *arg)
+{
+    (void)arg;
+    while (call_database(self, "Poll") != HT_ECANCELLED) {
+    }
+    return HT_OK;
+}
+
+static ht_err do_task(ht_actor *self, void *arg)
+{
+    ht_node *node = ht_actor_node(self);
+
+    (void)arg;
+    if (call_database(self, "Put") == HT_OK) {
+        (void)!ht_cast_to(node, &(ht_dest){.name = "office"}, "Done", NULL, 0);
+    }
+    return HT_OK;
+}
+
+static ht_err spawn_helper(ht_node *node, const ht_behavior *behavior)
+{
+    const ht_actor_spec spec = {
+        .behavior = behavior, .link = true, .waits = true};
+
+    return ht_spawn(node, &spec, NULL);
+}
+
 static ht_err open_front(ht_actor *self, void *arg)
 {
     static const ht_behavior worker = {
         .init = allocate_ref, .handle = work, .terminate = free_ref};
+    static const ht_behavior poller = {.init = poll_in_a_loop};
     const ht_actor_spec spec = {.behavior = &worker, .link = !has("unlinked")};
     ht_node *node = ht_actor_node(self);
     ht_err err = allocate_ref(self, arg);
 
     if (err == HT_OK && has("members")) {
         err = ht_group_join(node, NULL, "fronts", ht_self(self));
+    }
+    if (err == HT_OK && has("looping")) {
+        err = spawn_helper(node, &poller);
     }
     ht_set_background(self, has("declared"));
     if (has("poller")) {
@@ -132,6 +181,7 @@ static ht_err open_front(ht_actor *self, void *arg)
 
 static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
 {
+    static const ht_behavior task = {.init = do_task};
     ht_node *node = ht_actor_node(self);
     const ht_ref *worker = ht_state(self);
     ht_err err = HT_OK;
@@ -140,7 +190,8 @@ static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
         return HT_OK;
     }
     if (is(msg, "Add")) {
-        err = ht_cast(node, *worker, "Do", NULL, 0);
+        err = has("tasks") ? spawn_helper(node, &task)
+                           : ht_cast(node, *worker, "Do", NULL, 0);
     } else if (is(msg, "Result")) {
         err = ht_cast_to(node, &(ht_dest){.name = "office"}, "Done", NULL, 0);
     }
@@ -148,15 +199,35 @@ static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
     return err;
 }
 
+static ht_err answer_slowly(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_err err = call_database(self, ht_msg_variant(msg));
+
+    return err == HT_OK ? ht_reply_ok(self, call, NULL, 0) : err;
+}
+
 static ht_err start_front(ht_node *node)
 {
+    static const ht_behavior loop = {.init = poll_in_a_loop};
+    static const ht_behavior slow = {.handle = answer_slowly};
     static const ht_behavior front = {
         .init = open_front, .handle = serve, .terminate = free_ref};
     static const ht_behavior idle = {.handle = serve};
     const ht_actor_spec spec = {.name = "front", .behavior = &front};
+    const ht_actor_spec bystander = {
+        .name = "bystander", .behavior = &slow, .waits = true};
+    ht_err err = has("bystander") ? ht_spawn(node, &bystander, NULL) : HT_OK;
 
+    if (err == HT_OK && has("consumer")) {
+        err = ht_singleton_start(node, &(ht_actor_spec){.name = "consumer",
+                                                        .behavior = &loop,
+                                                        .waits = true});
+    }
+    if (err != HT_OK) {
+        return err;
+    }
     if (has("plain")) {
-        ht_err err = ht_singleton_start(
+        err = ht_singleton_start(
             node, &(ht_actor_spec){.name = "idle", .behavior = &idle});
 
         return err == HT_OK ? ht_spawn(node, &spec, NULL) : err;
@@ -180,11 +251,15 @@ static void finish_put(ht_actor *self, const ht_reply *reply, void *id)
 
 static ht_err begin_put(ht_actor *self, const ht_msg *msg, ht_call call)
 {
+    uint32_t ms = is(msg, "Put")    ? DATABASE_MS
+                  : is(msg, "Slow") ? SLOW_MS
+                                    : POLL_MS;
+
     ht_set_background(self, true);
+    has_slow_call = has_slow_call || is(msg, "Slow");
     return is(msg, "Never")
                ? HT_OK
-               : ht_timer_start(self, is(msg, "Put") ? DATABASE_MS : 1, 0,
-                                (void *)(uintptr_t)call.id, NULL);
+               : ht_timer_start(self, ms, 0, (void *)(uintptr_t)call.id, NULL);
 }
 
 static ht_err on_put_due(ht_actor *self, const ht_event *event)
@@ -260,9 +335,9 @@ static ht_err keep_books(ht_actor *self, const ht_msg *msg, ht_call call)
     len = snprintf(
         text, sizeof(text),
         "{\"accepted\": %u, \"done\": %u, \"failed\": %u, \"open\": %u, "
-        "\"misplaced\": %u}",
+        "\"misplaced\": %u, \"slow\": %d}",
         office.accepted, office.done, office.failed, office.open,
-        office.misplaced);
+        office.misplaced, (int)has_slow_call);
     (void)ht_reply_ok(self, call, text, (size_t)len);
     return HT_OK;
 }
