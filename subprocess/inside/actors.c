@@ -9,6 +9,7 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 
+#include "actor/call/call.h"
 #include "actor/groups/groups.h"
 #include "actor/inspect/inspect.h"
 #include "actor/mailbox/control.h"
@@ -161,11 +162,90 @@ void hti_uplink_release(struct hti_uplink *uplink, uint64_t pid)
     }
 }
 
-/* Returns whether the actor has accepted work.  The calls and jobs of its init
- * and timers do not count, because they may be endless. */
-static bool has_work(const ht_actor *a)
+/* Returns whether the actor is a *poller*: it has been in its init since before
+ * the upgrade, and keeps making blocking calls there.  A younger actor, or one
+ * that still awaits the same reply, may be a task with an accepted job.
+ *
+ * A poller has no messages queued, except for a singleton's HT_GLOBAL_HELD. */
+static bool is_poller(const struct hti_uplink *uplink, const ht_actor *a)
 {
-    return (hti_slot_work(a) & ~HTI_WORK_OWN) != 0 || (a->busy && a->pid != 0);
+    const struct hti_elder *elder =
+        a->index < uplink->elders_count ? &uplink->elders[a->index] : NULL;
+
+    if (!hti_wait_is_busy(a) || a->handled != 0 ||
+        HTI_LOAD_MESSAGES(a->load) > (unsigned)hti_directory_is_global(
+                                         uplink->node->directory, a->pid)) {
+        return false;
+    }
+    return (a->drain_marks & HTI_DRAIN_BACKGROUND) != 0 ||
+           (!uplink->is_beginning && elder != NULL && elder->pid == a->pid &&
+            (elder->tag == 0 || !hti_rt_is_pending(uplink->node, elder->tag)));
+}
+
+/* Returns whether the actor has accepted work of the given kinds. */
+static bool
+has_work(const struct hti_uplink *uplink, const ht_actor *a, unsigned kinds)
+{
+    return ((hti_slot_work(a) & kinds) != 0 || (a->busy && a->pid != 0)) &&
+           !is_poller(uplink, a);
+}
+
+/* Without the memory for this, no actor counts as a poller. */
+static void note_elders(struct hti_uplink *uplink)
+{
+    uint32_t count = 1;
+
+    while (hti_slot_at(uplink->node, count) != NULL) {
+        count++;
+    }
+    free(uplink->elders);
+    uplink->elders = calloc(count, sizeof(*uplink->elders));
+    uplink->elders_count = uplink->elders != NULL ? count : 0;
+    for (uint32_t i = 1; i < uplink->elders_count; i++) {
+        uplink->elders[i].pid = hti_slot_at(uplink->node, i)->pid;
+    }
+    for (uint64_t table = 0; table <= UINT8_MAX; table++) {
+        const struct hti_flight *f;
+
+        for (uint64_t at = table << 56;
+             (f = hti_flight_find(uplink->node, at)) != NULL; at++) {
+            uint64_t tag = hti_flight_tag(f);
+            const ht_actor *a = hti_actor_find(uplink->node, f->caller);
+
+            if (a != NULL && a->index < uplink->elders_count &&
+                hti_rt_is_pending(uplink->node, tag)) {
+                uplink->elders[a->index].tag = tag;
+            }
+        }
+    }
+}
+
+/* Work may move to a slot that we have passed, so we make two passes, and no
+ * actor may handle anything in between.  Entities move by themselves. */
+bool hti_uplink_only_polls(struct hti_uplink *uplink,
+                           unsigned kinds,
+                           unsigned flags)
+{
+    ht_node *node = uplink->node;
+    bool begins = (flags & HTI_STOP_BEGINS) != 0;
+    uint64_t sums[2] = {0};
+    const ht_actor *a;
+
+    if (begins && !uplink->is_beginning) {
+        note_elders(uplink);
+    }
+    uplink->is_beginning = begins;
+    for (size_t pass = 0; pass < 2; pass++) {
+        for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
+            if (has_work(uplink, a, kinds) &&
+                ((a->drain_marks & HTI_DRAIN_LAST) == 0 ||
+                 hti_directory_is_global(node->directory, a->pid))) {
+                return false;
+            }
+            sums[pass] += a->pid + a->handled;
+        }
+    }
+    return sums[0] == sums[1] && node->peer_cleanups.count == 0;
 }
 
 /* Returns whether the actor `pid` was spawned with a link by `ancestor`, or by
@@ -181,12 +261,14 @@ static bool descends_from(ht_node *node, uint64_t pid, uint64_t ancestor)
     return pid == ancestor;
 }
 
-static bool has_busy_descendant(ht_node *node, uint64_t pid)
+static bool has_busy_descendant(const struct hti_uplink *uplink, uint64_t pid)
 {
+    ht_node *node = uplink->node;
     const ht_actor *a;
 
     for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
-        if (has_work(a) && descends_from(node, a->pid, pid)) {
+        if (has_work(uplink, a, ~HTI_WORK_OWN) &&
+            descends_from(node, a->pid, pid)) {
             return true;
         }
     }
@@ -196,6 +278,7 @@ static bool has_busy_descendant(ht_node *node, uint64_t pid)
 /* During a rollover, the parent repeats its request until the child has ended.
  * The child's linked workers would end with it, so they must be idle too.  We
  * then look at the child again, since a worker may just have reported to it.
+ * The calls and jobs of init and timers do not count, as they may be endless.
  *
  * Once the parent has waited for the whole process, it asks only once. */
 void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
@@ -203,8 +286,9 @@ void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
     ht_node *node = uplink->node;
     const ht_actor *a = hti_actor_find(node, pid);
 
-    if (a != NULL && !has_work(a) &&
-        (node->retires || (!has_busy_descendant(node, pid) && !has_work(a)))) {
+    if (a != NULL && !has_work(uplink, a, ~HTI_WORK_OWN) &&
+        (node->retires || (!has_busy_descendant(uplink, pid) &&
+                           !has_work(uplink, a, ~HTI_WORK_OWN)))) {
         (void)hti_actor_control(node, pid, HTI_CONTROL_STOP, HT_EXIT_SHUTDOWN,
                                 HTI_NODE_STOPS);
     } else if (node->retires) {

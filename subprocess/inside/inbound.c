@@ -250,6 +250,10 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
     bool has_work = false;
 
     if (r->code != 0) {
+        bool only_polls =
+            (r->flags & (HTI_STOP_PAUSES | HTI_STOP_REPLACED)) != 0 &&
+            hti_uplink_only_polls(uplink, r->code, r->flags);
+
         node->drains_until_ms =
             r->number != HT_INFINITE ? now_ms + r->number : 0;
         node->skips_ticks = (r->flags & HTI_STOP_SKIPS) != 0;
@@ -266,7 +270,7 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
         }
         has_work = ((r->flags & HTI_STOP_PAUSES) != 0 &&
                     hti_uplink_movers_owe_replies(uplink)) ||
-                   !hti_work_is_done(node, r->code, true);
+                   !(only_polls || hti_work_is_done(node, r->code, true));
     }
     if (has_work && (r->flags & HTI_STOP_CLOSED) != 0 &&
         now_ms >= uplink->next_sweep_ms) {

@@ -146,6 +146,7 @@ void hti_uplink_free(struct hti_uplink *uplink)
     pthread_mutex_destroy(&uplink->lock);
     free((void *)uplink->downs);
     free(uplink->services);
+    free(uplink->elders);
     free(uplink);
 }
 

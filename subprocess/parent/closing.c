@@ -46,6 +46,10 @@
 #define PAUSED_TENTHS 10
 /* The maximum duration of a brief pause. */
 #define BRIEF_MS 1000
+/* A strict upgrade waits this many tenths of `drain` for an init that was
+ * already running, which is as long as a stop lets a job take.  After that, the
+ * actor counts as a poller (inside/actors.c). */
+#define INIT_TENTHS 4
 /* The maximum duration of HTI_CLOSING_TICKS. */
 #define TICKS_MS_MAX 1000
 /* How long to wait for an unresponsive peer after withdrawing a mover.  This
@@ -327,7 +331,13 @@ static bool is_idle(struct hti_child_process *process, bool is_drained)
                  process->closing == HTI_CLOSING_SEALED;
     unsigned kinds =
         is_drained ? HTI_WORK_ANY : HTI_WORK_MESSAGES | HTI_WORK_FOLLOWUPS;
+    bool begins =
+        process->replaced
+            ? process->closing == HTI_CLOSING_OPEN
+            : ht_now_ms(process->node) <
+                  process->awaited_ms + drain_of(process) * INIT_TENTHS / 10;
     unsigned flags = HTI_STOP_CLOSED | (skips ? HTI_STOP_SKIPS : 0) |
+                     (begins ? HTI_STOP_BEGINS : 0) |
                      (process->replaced ? HTI_STOP_REPLACED : HTI_STOP_PAUSES);
     bool is_forwarded = true;
 

@@ -191,6 +191,7 @@ enum hti_record_kind {
 #define HTI_STOP_REPLACED 8u  /* an upgrade is closing this process */
 #define HTI_STOP_CUTS     16u /* the upgrade has stopped waiting for the work */
 #define HTI_STOP_PAUSES   32u /* an upgrade may still keep this process */
+#define HTI_STOP_BEGINS   64u /* an upgrade is still waiting for every init */
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS           1u
 #define HTI_KNOWN         2u

@@ -53,6 +53,7 @@ def count_after_upgrade(node, office):
 @named_scenario("calls_wait_for_a_remote_child", "child")
 @named_scenario("a_closed_singleton_is_called_back", "singleton unlinked callback")
 @named_scenario("a_poller_does_not_hold_up_a_child", "child poller")
+@named_scenario("a_blocking_poller_does_not_hold_up_a_child", "child looping")
 @named_scenario("a_background_call_does_not_hold_up_a_child", "child watched declared")
 @named_scenario("calls_wait_for_a_busy_actor_beside_a_singleton", "plain")
 @named_scenario("members_roll_over_after_their_workers", "members")
@@ -73,6 +74,14 @@ def a_long_call_makes_no_other_call_time_out(scene):
     node.run("upgrade", "shop")
     equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
     equal(outcome(slow)[1], 0, "the status of the long call")
+
+
+@scenario
+def a_singleton_may_poll_in_its_init(scene):
+    node, office = start_pipeline(scene, "plain consumer", "5s")
+    node.run("upgrade", "shop")
+    await_more_jobs(office)
+    equal(counts(office)["failed"], 0, "failed calls")
 
 
 @scenario
@@ -122,6 +131,19 @@ def a_refused_upgrade_loses_nothing(scene, words):
     if "members" not in words:
         equal(last["misplaced"], 0, "calls out of order")
     node.run("upgrade", "shop")
+
+
+@scenario
+def a_task_that_waits_in_its_init_is_no_poller(scene):
+    node, office = start_pipeline(scene, "child tasks", "5s")
+    counts(office, "Freeze")
+    before = counts(office)["accepted"]
+    until("a task is stuck", lambda: counts(office)["accepted"] > before)
+    counts(office, "Pause")
+    expect_refusal(node)
+    counts(office, "Thaw")
+    counts(office, "Start")
+    count_after_upgrade(node, office)
 
 
 @scenario
