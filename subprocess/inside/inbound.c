@@ -277,10 +277,12 @@ static void on_work(struct hti_uplink *uplink, const struct hti_record *r)
         hti_rt_sweep_calls(node, true);
         uplink->next_sweep_ms = now_ms + HTI_SWEEP_MS;
     }
-    (void)hti_wire_send(&uplink->wire,
-                        &(struct hti_record){.kind = HTI_RECORD_WORK_ANSWER,
-                                             .flags = has_work ? HTI_HAS : 0,
-                                             .id = r->id});
+    (void)hti_wire_send(
+        &uplink->wire,
+        &(struct hti_record){.kind = HTI_RECORD_WORK_ANSWER,
+                             .flags = (has_work ? HTI_HAS : 0) |
+                                      (uplink->has_drain ? HTI_HAS_DRAIN : 0),
+                             .id = r->id});
 }
 
 bool hti_uplink_flush(ht_node *node)

@@ -180,6 +180,15 @@ bool hti_uplink_is_ready(const ht_node *node)
     return ht_is_subprocess(node) && uplink->said_ready;
 }
 
+void hti_uplink_note_drain(ht_node *node)
+{
+    struct hti_uplink *uplink = node->remote_arg;
+
+    if (ht_is_subprocess(node)) {
+        uplink->has_drain = true;
+    }
+}
+
 /* Finds the origin of the call that the actor is handling.  A handler may crash
  * after replying, but before the reply has left the process.  The call is no
  * longer open then, so we get its origin from the message being handled. */

@@ -15,6 +15,10 @@
  * if it was too short, so one long job makes no other call time out.  The last
  * pause may take a whole `drain`.
  *
+ * A `drain` callback of the user's may be what stops the supply of work, but it
+ * cannot be undone.  If a process has one, a pause that was too short proves
+ * nothing, so the upgrade goes ahead as if there had been no pause.
+ *
  * After the promotion, every upgrade closes just the movers, and work that
  * outlasts the steps is cut.  After a pause, that can only be work that the
  * pause has held back, and that no successor could take.
@@ -505,7 +509,11 @@ void hti_closing_prepare(struct hti_child_process *process)
     }
     if (process->closing != HTI_CLOSING_NOT_YET) {
         advance(process, false);
-        if (process->closing == HTI_CLOSING_FAILED && is_early(process)) {
+        if (process->closing == HTI_CLOSING_FAILED && process->has_drain) {
+            resume(process);
+            process->closing = HTI_CLOSING_DONE;
+        } else if (process->closing == HTI_CLOSING_FAILED &&
+                   is_early(process)) {
             resume(process);
         }
     } else if (process->level >= HTI_LEVEL_OF_WORK && has_movers(process)) {

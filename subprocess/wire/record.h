@@ -158,7 +158,7 @@ enum hti_record_kind {
      * To the parent: is any of the process's records still in a backlog? */
     HTI_RECORD_WORK,
     /* Either direction: the answer to HTI_RECORD_WORK, with the same `id`.
-     * HTI_HAS is set if there is work. */
+     * HTI_HAS is set if there is work.  See also HTI_HAS_DRAIN. */
     HTI_RECORD_WORK_ANSWER,
     HTI_RECORD_KINDS
 };
@@ -192,6 +192,8 @@ enum hti_record_kind {
 #define HTI_STOP_CUTS     16u /* the upgrade has stopped waiting for the work */
 #define HTI_STOP_PAUSES   32u /* an upgrade may still keep this process */
 #define HTI_STOP_BEGINS   64u /* an upgrade is still waiting for every init */
+/* In HTI_RECORD_WORK_ANSWER: hti_uplink_note_drain() has been called. */
+#define HTI_HAS_DRAIN 2u
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS           1u
 #define HTI_KNOWN         2u

@@ -1,14 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An upgrade finishes the jobs of the old process's singletons and remote children, or fails.  mover_plugin.c explains the words."""
+"""An upgrade finishes the jobs of the old process's singletons and remote children, or fails.  mover_plugin.c explains the words.
+
+With the word "supplied", the front runs in mover_program.c, which makes its own jobs.
+"""
 import json
+import os
 import signal
 
 from harness import contains, equal, named_scenario, scenario, until
-from harness.subprocesses import call, configure, in_background, outcome, running
+from harness.subprocesses import built, call, configure, in_background, outcome, running
 
 
 def host(scene, name, words, *args):
-    settings = f"plugin = {scene.plugin('mover')}\nargs = {words}\nprobation = off"
+    code = f"program = {built(scene, 'mover_program')}" if "supplied" in words else f"plugin = {scene.plugin('mover')}"
+    settings = f"{code}\nargs = {words}\nprobation = off"
     return scene.node(name, *args, config=configure(scene, name, settings))
 
 
@@ -33,7 +38,10 @@ def start_pipeline(scene, words, drain="10s"):
         until("the front runs", lambda: office.run("call", "--raw", "00", front, "Ping", code=None).code == 0)
     if "plain" in words:
         until("the singleton runs", lambda: office.run("call", "--raw", "00", "global:idle", "Ping", code=None).code == 0)
-    counts(office, "Start")
+    if "supplied" in words:
+        os.kill(running(node)["pid"], signal.SIGHUP)
+    else:
+        counts(office, "Start")
     await_more_jobs(office)
     return node, office
 
@@ -131,6 +139,21 @@ def a_refused_upgrade_loses_nothing(scene, words):
     if "members" not in words:
         equal(last["misplaced"], 0, "calls out of order")
     node.run("upgrade", "shop")
+
+
+@named_scenario("a_drain_callback_stops_the_supply_of_a_child", "child supplied")
+@named_scenario("a_drain_callback_stops_the_supply_beside_a_singleton", "plain supplied")
+def a_drain_callback_gets_its_turn(scene, words):
+    node, office = start_pipeline(scene, words)
+    counts(office, "Start")
+    node.run("upgrade", "shop")
+    equal(count_after_upgrade(node, office)["failed"], 0, "failed calls")
+
+
+@scenario
+def a_supply_without_a_drain_callback_keeps_the_old_process(scene):
+    node, _ = start_pipeline(scene, "plain supplied unceasing", "3s")
+    expect_refusal(node)
 
 
 @scenario

@@ -8,6 +8,7 @@
  *
  *   Start, Pause  start and stop sending jobs
  *   Freeze, Thaw  stop and restart the database's replies
+ *   Accepted      counts a job that came from elsewhere
  *   Report        replies with its counts, as JSON
  *
  * The plugin's argument is a list of words:
@@ -330,6 +331,7 @@ static ht_err keep_books(ht_actor *self, const ht_msg *msg, ht_call call)
         (void)!ht_ask_async(self, &front, "Watch", NULL, 0, ignore, NULL, NULL);
     }
     is_frozen = is(msg, "Freeze") || (is_frozen && !is(msg, "Thaw"));
+    office.accepted += is(msg, "Accepted");
     office.done += is(msg, "Done");
     office.sends = is(msg, "Start") || (office.sends && !is(msg, "Pause"));
     len = snprintf(
