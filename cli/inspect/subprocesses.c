@@ -604,7 +604,8 @@ static const ht_setting upgrade_options[] = {
      .help = "Fail, and keep the old process, if an actor that is meant to "
              "survive the upgrade cannot be carried over to the new process, "
              "or if a process with singletons or remote children does not "
-             "finish its accepted work in time.  This is the default."},
+             "finish its accepted work in time, unless its program has a drain "
+             "callback.  This is the default."},
     {.name = "force",
      CLI_OPTION(BOOL, subprocesses, force),
      .help = "Upgrade even if such an actor is lost, for example because it "
