@@ -17,6 +17,9 @@ static inline uint64_t hti_owed_node(const struct hti_origin *origin)
     return hti_is_of_layer(origin) ? origin->caller.node : origin->node;
 }
 
+/* Returns whether the actor has an open call from the peer. */
+bool hti_owes_reply(const ht_actor *a, uint64_t peer);
+
 /* Returns whether a call that this thread sends to the peer is a call back. */
 bool hti_rt_calls_back(ht_node *node, uint64_t peer);
 
