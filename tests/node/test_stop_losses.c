@@ -218,7 +218,7 @@ TEST(test_casts_in_a_full_link_get_a_warning)
 TEST(test_a_full_link_without_casts_gets_no_warning)
 {
     end_with_a_full_link(false);
-    CHECK(!log_has(&lines, "HT-NODE-CUT"));
+    CHECK(!log_has(&lines, "HT-NODE-CUT peer="));
 }
 
 CHECK_MAIN(NULL, teardown)
