@@ -187,6 +187,8 @@ int main(int argc, char **argv)
     spin_us = 0; /* the default */
     node = start("crowd", 0, 2);
     must(ht_act_wait(node, is_skynet ? skynet : beside, argv[2]), argv[1]);
+    /* The busy actors of `beside` never finish, so do not wait for them. */
+    (void)!ht_node_drain(node, 1);
     ht_node_free(node);
     return 0;
 }

@@ -241,6 +241,9 @@ TEST(test_a_broadcast_that_skips_a_full_member_fails)
     /* Nobody has the message, so the client may try again. */
     join_full_member("stuck");
     assert_int_equal(post("/cast/group:stuck/Note?all=true"), 503);
+
+    /* The full members would hold up an orderly stop. */
+    (void)!ht_node_drain(gate.node, 1);
 }
 
 CHECK_MAIN(setup, teardown)
