@@ -442,6 +442,63 @@ TEST(test_what_a_trigger_says)
     check_write(write, HT_OK);
 }
 
+/* A host retries a write after HT_EFAILED, but not after HT_EARGS. */
+TEST(test_only_errors_that_can_go_away_are_retried)
+{
+    static const struct {
+        const char *condition;
+        ht_err err;
+    } errors[] = {{"deadlock_detected", HT_EFAILED},
+                  {"out_of_memory", HT_EFAILED},
+                  {"object_in_use", HT_EFAILED},
+                  {"query_canceled", HT_EFAILED},
+                  {"io_error", HT_EFAILED},
+                  {"insufficient_privilege", HT_EFAILED},
+                  {"fdw_unable_to_establish_connection", HT_EFAILED},
+                  {"internal_error", HT_EFAILED},
+                  {"statement_too_complex", HT_EARGS},
+                  {"cardinality_violation", HT_EARGS},
+                  {"SQLSTATE 'U0001'", HT_EARGS}};
+    struct request write = write_of(begin(""), "x", 1, "one");
+    char text[100];
+
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        snprintf(text, sizeof(text), "RAISE %s USING MESSAGE = 'stumbled'",
+                 errors[i].condition);
+        add_trigger(admin, text);
+        check_fails(write, errors[i].err, "stumbled");
+    }
+}
+
+TEST(test_a_value_that_is_too_long_for_an_index_is_refused)
+{
+    static char text[4000];
+    ht_entity_shard shard = begin("");
+    uint32_t random = 1;
+
+    /* The text must not be compressible. */
+    for (size_t i = 0; i + 1 < sizeof(text); i++) {
+        random = random * 1664525 + 1013904223;
+        text[i] = (char)('!' + (random >> 24) % 94);
+    }
+    sql(admin, "CREATE INDEX ON hardtack_entity (data)");
+    check_fails(write_of(shard, "x", 1, text), HT_EARGS, "index row size");
+    check_write(write_of(shard, "x", 1, "short"), HT_OK);
+}
+
+TEST(test_a_row_that_violates_a_policy_is_refused)
+{
+    ht_entity_shard shard;
+
+    make_old_tables();
+    sql(admin, "ALTER TABLE hardtack_entity ENABLE ROW LEVEL SECURITY;"
+               "CREATE POLICY known ON hardtack_entity USING (true)"
+               "  WITH CHECK (id <> 'bad')");
+    shard = begin("user=shop");
+    check_fails(write_of(shard, "bad", 1, "one"), HT_EARGS, "policy");
+    check_write(write_of(shard, "good", 1, "one"), HT_OK);
+}
+
 /* ---- connections -------------------------------------------------------- */
 
 TEST(test_the_log_has_the_cause_that_lasts)
