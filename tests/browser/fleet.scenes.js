@@ -4,6 +4,7 @@
 "use strict";
 const assert = require("node:assert");
 const { spawn } = require("node:child_process");
+const fs = require("node:fs");
 const path = require("node:path");
 const { fitsEveryScreen, repeat } = require("./layout.js");
 
@@ -44,4 +45,26 @@ async function live(scene) {
   assert.match(said, /Nothing is lost/);
 }
 
-module.exports = { "fleet: the page outlives its node": live };
+// No analyst runs here, so the cards have only the figures of the devices.
+async function stopped(scene, name, viewport) {
+  fs.writeFileSync(scene.path("a.conf"), `[security]\ncookie_file = ${scene.cookie}\n[entities]\nalone = yes
+[gateway]\nport = any\npublic = send device/*, send analyst/*, subscribe group:fleet\npages = ${path.join(RUN, "..", "page")}\n`, { mode: 0o600 });
+  const node = await scene.node("a", "--config", scene.path("a.conf"), "--load", path.join(scene.build, "examples", "fleet", "device_plugin.so"));
+  const page = await scene.page(node.url(), { viewport });
+  const reportUntil = (what, devices, condition) => scene.until(what, () => {
+    for (const device of devices) node.run("call", `device/${device}`, "Report", '{"celsius": 20}');
+    return condition();
+  });
+  const staleCards = () => page.locator("section.stale h2").allTextContents();
+  await reportUntil("both cards are shown", ["galley", "icebox"], async () => await page.locator("section").count() === 2);
+  await reportUntil("only the silent device is marked", ["galley"], async () => (await staleCards()).join() === "icebox");
+  assert.match(await page.innerText("section.stale .age"), /^not updated for \d+ s$/);
+  await scene.shot(page, `fleet-stopped-${name}`);
+  await reportUntil("the mark goes", ["galley", "icebox"], async () => (await staleCards()).length === 0);
+}
+
+module.exports = {
+  "fleet: the page outlives its node": live,
+  "fleet: a phone marks the figures that have stopped": (scene) => stopped(scene, "phone", { width: 390, height: 780 }),
+  "fleet: a laptop marks the figures that have stopped": (scene) => stopped(scene, "laptop", { width: 1280, height: 720 }),
+};
