@@ -8,26 +8,17 @@
 #include "actor/state/state.h"
 #include "base/data/bytes.h"
 #include "base/os/error_message.h"
+#include "base/report/explanation.h"
 #include "base/report/invalid.h"
 
 _Static_assert(sizeof(struct hti_failed_send) <= HTI_ERROR_MESSAGE_BYTES,
                "a miss is kept in the room of an error message");
 
 static _Thread_local char *last_failed_send;
-_Thread_local ht_err hti_start_code;
 
 HTI_AFTER_WAIT struct hti_failed_send *hti_last_failed_send(void)
 {
     return hti_error_message_buffer(&last_failed_send);
-}
-
-HTI_RARE ht_err hti_failed_send_forget(ht_err err)
-{
-    if (last_failed_send != NULL) {
-        hti_last_failed_send()->err = HT_OK;
-    }
-    hti_start_code = HT_OK;
-    return err;
 }
 
 /* ---- filling in --------------------------------------------------------- */
@@ -61,6 +52,9 @@ struct hti_failed_send *hti_failed_send_init(struct hti_failed_send *m,
         m->to = to;
         m->method[0] = m->name[0] = m->node[0] = m->reason[0] = '\0';
         hti_failed_send_add_method(m, method);
+    }
+    if (m == hti_last_failed_send()) {
+        hti_explanation_note_send(err);
     }
     return m;
 }

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/report/explanation.h"
+
 #define VERSION_INVALID 0xff
 
 /* Decodes `len` bytes from lowercase hex, and advances *text past them and past
@@ -37,11 +39,11 @@ ht_err ht_trace_parse(const char *text, ht_trace *ret_trace)
         !read_hex_id(&text, trace.trace_id, sizeof trace.trace_id) ||
         !read_hex_id(&text, trace.span_id, sizeof trace.span_id) ||
         !read_hex_field(&text, &trace.flags, 1)) {
-        return HT_EINVAL;
+        return hti_unexplained(HT_EINVAL);
     }
     /* Version 0 must end here, but later versions may have more fields. */
     if (text[-1] == '-' ? version == 0 : text[0] != '\0') {
-        return HT_EINVAL;
+        return hti_unexplained(HT_EINVAL);
     }
     trace.flags &= HT_TRACE_SAMPLED;
     *ret_trace = trace;
