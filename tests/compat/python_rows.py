@@ -39,7 +39,7 @@ class Shelf(hardtack.Entity, shards=2):
         self.notes.clear(prefix)
 
     def reorganise(self, first: int, count: int) -> None:
-        """One write applies 120 changes, so with more items the backlog gets each kind of change."""
+        """With more items than one write applies, the backlog gets each kind of change."""
         self.stock(first, count)
         self.remove(1, "old/")
         self.note("old/again", "kept")
