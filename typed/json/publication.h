@@ -6,7 +6,7 @@
  * (json_pb.h).  The gateway generates the JSON of replies in the same way, so
  * the two cannot differ.
  *
- * These functions do no I/O and may be called from any thread. */
+ * These functions do not block, and may be called from any thread. */
 #ifndef JSON_PUBLICATION_H
 #define JSON_PUBLICATION_H
 
@@ -25,6 +25,15 @@ HT_MUSTUSE ht_err hti_publication_put(ht_args *args,
                                       const char *method,
                                       const ProtobufCMessage *message,
                                       const char *json);
+/* Checks the arguments of ht_gateway_publish(), and appends the publication to
+ * `args`. */
+HT_MUSTUSE ht_err hti_publication_encode(ht_args *args,
+                                         const char *group,
+                                         const char *method,
+                                         const ProtobufCMessage *message);
+/* Casts an encoded publication to the group's subscribers, and returns the
+ * result of ht_gateway_publish(). */
+ht_err hti_publication_send(ht_node *node, const char *group, ht_bytes args);
 /* Parses the canonical JSON that hti_publication_put() stored in a Delivery,
  * allocating the result in the arena.  Returns NULL if the Delivery has
  * none. */
