@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_raft_snap.c - no bytes harm the reader of a snapshot; what it takes has
- * a head that can be used.
+/* fuzz_raft_snap.c - fuzzes the readers of snapshots and backups.  A header
+ * that they accept must be usable, and a backup that they accept must restore
+ * to a directory that a member can open.
  *
- * Input: a byte whose lowest bit says whether checksums are put right; the
- * file.
+ * The input is a byte of flags, followed by the file.  Bit 0 repairs its
+ * checksums.  If bit 1 is set, the input is instead the log of a valid backup,
+ * and the upper six bits choose the size of its blocks.
  */
-#include "addons/store/raft/disk/snap.h"
+#include "addons/store/raft/disk/backup.h"
 #include "addons/store/raft/disk/snap_format.h"
+#include "addons/store/raft/disk/store.h"
 #include "addons/store/raft/format/bytes.h"
 #include "addons/store/raft/format/conf.h"
+#include "addons/store/raft/tools.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/raft_disk.h"
+
+#define NAME "snap-0000000000000005"
 
 static void put_right(uint8_t *file, size_t len)
 {
@@ -45,6 +51,67 @@ static void put_right(uint8_t *file, size_t len)
     }
 }
 
+/* Writes a valid backup, except that `entries` is its log. */
+static void
+write_backup(const struct hts_disk *disk, ht_bytes entries, size_t block)
+{
+    static const uint8_t version = HTI_SNAP_WITH_LOG;
+    struct hts_entry *conf = hts_conf_first_entry(1, "a@b");
+    const struct hts_snap_info info = {.index = 5,
+                                       .term = 2,
+                                       .conf_index = 1,
+                                       .conf = conf->data,
+                                       .conf_len = (uint32_t)conf->len};
+    struct hts_snap_writer writer;
+    uint64_t size;
+
+    if (hts_snap_create(disk, &info, &writer) != HT_OK ||
+        hts_snap_finish(disk, &writer, &size) != HT_OK ||
+        hts_snap_install(disk, HTI_SNAP_WRITTEN, info.index) != HT_OK) {
+        abort();
+    }
+    writer =
+        (struct hts_snap_writer){.fd = fuzz_find(disk->arg, NAME), .at = size};
+    (void)fuzz_pwrite(disk->arg, writer.fd, &version, 1, 8);
+    for (size_t at = 0; at < entries.len; at += block) {
+        (void)!hts_snap_write(disk, &writer, (const uint8_t *)entries.data + at,
+                              entries.len - at < block ? entries.len - at
+                                                       : block);
+    }
+    (void)!hts_snap_finish(disk, &writer, &size);
+    hts_entry_unref(conf);
+}
+
+static void check_restore(const struct hts_disk *from, size_t entries)
+{
+    struct fuzz_disk files = {0};
+    struct hts_disk to = {.ops = &fuzz_disk_ops, .arg = &files};
+    struct hts_store *store = NULL;
+    struct hts_boot boot = {0};
+
+    if (hts_raft_restore(NULL, from, NAME, &to, "a@b") != HT_OK ||
+        hts_store_open(&to, 0, true, &boot, &store) != HT_OK ||
+        boot.cache.count != entries) {
+        abort();
+    }
+    hts_boot_fini(&boot);
+    hts_store_free(store);
+    fuzz_disk_fini(&files);
+}
+
+static void check_backup(const struct hts_disk *disk)
+{
+    struct hts_cache log = {0};
+    ht_err err = hts_backup_read(disk, NAME, NULL, NULL, &log);
+
+    if (err == HT_OK) {
+        check_restore(disk, log.count);
+    } else if (hts_disk_error_message(err)[0] == '\0') {
+        abort();
+    }
+    hts_cache_fini(&log);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_disk files = {0};
@@ -55,15 +122,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 1) {
         return 0;
     }
-    fuzz_disk_put(&files, 0, "snap-0000000000000005", data + 1, size - 1);
-    if (data[0] & 1) {
-        put_right(files.files[0].bytes, size - 1);
+    if (data[0] & 2) {
+        write_backup(&disk, (ht_bytes){data + 1, size - 1}, data[0] / 4u + 1);
+    } else {
+        fuzz_disk_put(&files, 0, NAME, data + 1, size - 1);
+        if (data[0] & 1) {
+            put_right(files.files[0].bytes, size - 1);
+        }
     }
-    err = hts_snap_check(&disk, "snap-0000000000000005", NULL, NULL);
+    check_backup(&disk);
+    err = hts_snap_check(&disk, NAME, NULL, NULL);
     if (err == HT_ECORRUPT && hts_disk_error_message(err)[0] == '\0') {
         abort();
     }
-    err = hts_snap_head(&disk, "snap-0000000000000005", &info);
+    err = hts_snap_head(&disk, NAME, &info);
     if (err == HT_OK) {
         struct raft_configuration conf;
 
