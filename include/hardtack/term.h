@@ -218,8 +218,8 @@ typedef enum ht_term_kind {
     HT_TERM_MAP,
     HT_TERM_PID,
     HT_TERM_REFERENCE,
-    /* An Erlang port, fun or bitstring.  These cannot be decoded, only passed
-     * on with ht_term_read_raw(). */
+    /* An Erlang port, fun, bitstring or native record.  ht_term_read_raw() can
+     * skip these, and all but a record can be passed on. */
     HT_TERM_OTHER,
 } ht_term_kind;
 /** Returns the type of the next value without consuming it. */
