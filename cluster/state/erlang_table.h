@@ -24,6 +24,7 @@ enum hti_erl_kind {
     /* Entries in the node-wide table: */
     HTI_ERL_NAME, /* pid that represents a name -> the name */
     HTI_ERL_ATOM, /* atom that has been counted -> nothing */
+    HTI_ERL_FULL, /* hash of a full entity's name -> nothing */
     HTI_ERL_KINDS,
 };
 
