@@ -251,13 +251,7 @@ ht_err hti_cast_above(ht_node *node, struct hti_view *view, ht_ref *ret_full)
 ht_err hti_send_above(ht_node *node, ht_ref to, ht_msg **msg)
 {
     ht_msg *m = *msg;
-    struct hti_view view = {.variant = hti_bytes_of(m->variant),
-                            .args = m->args,
-                            .metadata = m->metadata,
-                            .restriction = m->item.restriction,
-                            .trace = hti_msg_trace(m),
-                            .node = to.node,
-                            .to = to.pid};
+    struct hti_view view = hti_view_of_msg(to, m);
     ht_ref full;
     ht_err err;
 
