@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/state/state.h"
+#include "actor/state/thread.h"
 #include "base/data/bytes.h"
 #include "base/os/error_message.h"
 #include "base/report/explanation.h"
@@ -15,6 +16,13 @@ _Static_assert(sizeof(struct hti_failed_send) <= HTI_ERROR_MESSAGE_BYTES,
                "a miss is kept in the room of an error message");
 
 static _Thread_local char *last_failed_send;
+/* The last cast that this thread could not forward.  The actor's pid and its
+ * count of handled items identify the callback that got the error. */
+static _Thread_local struct failed_forward {
+    uint64_t pid;
+    uint32_t handled;
+    ht_err err;
+} last_forward;
 
 HTI_AFTER_WAIT struct hti_failed_send *hti_last_failed_send(void)
 {
@@ -125,15 +133,24 @@ HTI_RARE ht_err hti_failed_send_to_all(ht_err err,
     return err;
 }
 
-HTI_RARE ht_err hti_failed_send_excuse_forward(ht_err err)
+HTI_AFTER_WAIT ht_err hti_failed_send_note_forward(ht_err err)
 {
-    struct hti_failed_send *m = hti_last_failed_send();
+    const ht_actor *a = hti_thread.actor;
 
-    if (m == NULL || !m->is_forward || m->err != err) {
-        return err;
-    }
-    m->is_forward = false;
-    return HT_OK;
+    last_forward =
+        (struct failed_forward){a->self_pid, (uint32_t)a->handled, err};
+    return err;
+}
+
+HTI_AFTER_WAIT ht_err hti_failed_send_excuse_forward(ht_err err)
+{
+    const ht_actor *a = hti_thread.actor;
+
+    return a != NULL && last_forward.pid == a->self_pid &&
+                   last_forward.handled == (uint32_t)a->handled &&
+                   last_forward.err == err
+               ? HT_OK
+               : err;
 }
 
 HTI_RARE ht_err hti_failed_send_of_view(ht_err err, const struct hti_view *view)
