@@ -10,7 +10,7 @@
 /* A drain closes the node after half of its time. */
 enum { SEEDS = 2, DRAIN_MS = 20000, WORK_MS = 12000 };
 
-enum service { POOL, FORWARDER, ENTITY };
+enum service { POOL, FORWARDER, TIMED_FORWARDER, ENTITY };
 
 struct plan {
     enum service service;
@@ -71,8 +71,11 @@ static ht_err call_back(ht_actor *self, const ht_event *event)
 
 static ht_err forward(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    return ht_forward(self, call, &(ht_dest){.name = "worker"},
-                      ht_msg_variant(msg), NULL, 0);
+    const ht_dest to = {.name = "worker",
+                        .timeout_ms =
+                            plan->service == TIMED_FORWARDER ? DRAIN_MS : 0};
+
+    return ht_forward(self, call, &to, ht_msg_variant(msg), NULL, 0);
 }
 
 static void start_service(ht_node *node)
@@ -167,6 +170,12 @@ TEST(test_the_worker_of_a_pool_calls_back)
 TEST(test_the_target_of_a_forward_calls_back)
 {
     run(FORWARDER);
+}
+
+/* Such a forward goes through a proxy. */
+TEST(test_the_target_of_a_forward_with_a_timeout_calls_back)
+{
+    run(TIMED_FORWARDER);
 }
 
 TEST(test_an_entity_calls_back)
