@@ -117,6 +117,19 @@ int contract_run_rows(const char *name);
     }
 #define ALL_ROWS ((struct hte_range){"", "", HT_ENTITY_PAGE_MAX, false})
 
+/* A write to an entity that has the rows a=1 and b=1. */
+struct rows_case {
+    const char *id;
+    struct hte_row changes[4]; /* up to the first without a key */
+    ht_err err;       /* HT_EDENIED makes the write skip a record number */
+    const char *rows; /* afterwards, as check_rows() expects them */
+};
+/* Creates the entities, starts all their writes at once, and checks the rows.
+ * PostgreSQL then gets the writes that follow the first as one batch. */
+void check_concurrent_changes(ht_entity_shard shard,
+                              const struct rows_case *cases,
+                              size_t count);
+
 /* Works like check_write(), with changes of rows.  Returns whether the storage
  * has reported a finished clearing. */
 #define CHANGE(write, expected, ...)                                           \

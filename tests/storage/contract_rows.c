@@ -12,19 +12,56 @@ static bool write_rows(struct request write, ht_bytes changes, ht_err expected)
     return write.count > 0;
 }
 
-bool check_changes(struct request write,
-                   ht_err expected,
-                   const struct hte_row *changes)
+/* The caller must free the list. */
+static struct hti_bytes list_of(const struct hte_row *changes)
 {
     struct hti_bytes list = {0};
-    bool is_cleared;
 
     for (; changes->key != NULL; changes++) {
         hte_row_add(&list, *changes);
     }
-    is_cleared = write_rows(write, (ht_bytes){list.data, list.len}, expected);
+    return list;
+}
+
+bool check_changes(struct request write,
+                   ht_err expected,
+                   const struct hte_row *changes)
+{
+    struct hti_bytes list = list_of(changes);
+    bool is_cleared =
+        write_rows(write, (ht_bytes){list.data, list.len}, expected);
+
     hti_bytes_fini(&list);
     return is_cleared;
+}
+
+void check_concurrent_changes(ht_entity_shard shard,
+                              const struct rows_case *cases,
+                              size_t count)
+{
+    struct request writes[8];
+    struct hti_bytes lists[8];
+
+    CHECK(count <= 8);
+    for (size_t i = 0; i < count; i++) {
+        CHANGE(write_of(shard, cases[i].id, 1, ""), HT_OK, PUT("a", "1"),
+               PUT("b", "1"));
+    }
+    for (size_t i = 0; i < count; i++) {
+        lists[i] = list_of(cases[i].changes);
+        writes[i] =
+            write_of(shard, cases[i].id, cases[i].err == HT_OK ? 2 : 3, "");
+        writes[i].changes = (ht_bytes){lists[i].data, lists[i].len};
+        request_begin(&writes[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        check_written(&writes[i], cases[i].err);
+        free_records(&writes[i]);
+        hti_bytes_fini(&lists[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        check_rows(shard, cases[i].id, ALL_ROWS, cases[i].rows);
+    }
 }
 
 static void read_rows(struct request *read,
@@ -130,6 +167,28 @@ static void test_rows_change_only_with_their_record(void **state)
     check_rows(shard, "unfenced", ALL_ROWS, "");
 }
 
+static void test_concurrent_writes_change_only_their_own_rows(void **state)
+{
+    static const struct rows_case cases[] = {
+        {"c0", {PUT("c", "0")}, HT_OK, "a=1 b=1 c=0 "},
+        {"c1",
+         {PUT("b", "x"), PUT("a", "2"), PUT("b", "2")},
+         HT_OK,
+         "a=2 b=2 "},
+        {"c2",
+         {PUT("c", "x"), DELETE("a"), CLEAR("b")},
+         HT_EDENIED,
+         "a=1 b=1 "},
+        {"c3", {DELETE("b"), PUT("c", "x"), DELETE("c")}, HT_OK, "a=1 "},
+        {"c4", {PUT("ab", "x"), PUT("c", "4"), CLEAR("a")}, HT_OK, "b=1 c=4 "},
+        {"c5", {DELETE("a"), PUT("a", "5")}, HT_OK, "a=5 b=1 "},
+    };
+
+    (void)state;
+    check_concurrent_changes(new_shard(), cases,
+                             sizeof(cases) / sizeof(cases[0]));
+}
+
 static void test_a_clearing_says_when_it_is_finished(void **state)
 {
     ht_entity_shard shard = new_shard();
@@ -193,6 +252,7 @@ int contract_run_rows(const char *name)
         cmocka_unit_test(test_rows_are_read_in_both_directions),
         cmocka_unit_test(test_changes_take_effect_in_their_order),
         cmocka_unit_test(test_rows_change_only_with_their_record),
+        cmocka_unit_test(test_concurrent_writes_change_only_their_own_rows),
         cmocka_unit_test(test_a_clearing_says_when_it_is_finished),
         cmocka_unit_test(test_any_key_and_any_value),
     };

@@ -279,6 +279,21 @@ TEST(test_a_deletion_spares_the_other_partitions)
     check_rows(shard, "y", ALL_ROWS, "k=v ");
 }
 
+TEST(test_one_batch_deletes_from_several_partitions)
+{
+    static const struct rows_case cases[] = {
+        {"w", {DELETE("a")}, HT_OK, "b=1 "},
+        {"x", {DELETE("a")}, HT_OK, "b=1 "},
+        {"y", {DELETE("b")}, HT_OK, "a=1 "}};
+
+    sql(admin,
+        "CREATE TABLE hardtack_row" ROW_COLUMNS " PARTITION BY LIST (id);"
+        "CREATE TABLE w PARTITION OF hardtack_row FOR VALUES IN ('w');"
+        "CREATE TABLE x PARTITION OF hardtack_row FOR VALUES IN ('x');"
+        "CREATE TABLE y PARTITION OF hardtack_row FOR VALUES IN ('y')");
+    check_concurrent_changes(begin(""), cases, 3);
+}
+
 TEST(test_each_missing_right_fails_the_start)
 {
     static const char *const rights[] = {
