@@ -9,7 +9,8 @@
 
 /* Replaces the state with a deserialized one.  Returns false, and keeps the old
  * state, if `packed` is corrupt or we are out of memory. */
-bool hte_instance_set_state(struct instance *instance,
+bool hte_instance_set_state(ht_actor *self,
+                            struct instance *instance,
                             ProtobufCBinaryData packed);
 
 #endif /* HTE_ENTITY_INSTANCE_DISPATCH_H */
