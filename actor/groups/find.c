@@ -13,6 +13,7 @@
 
 #include <string.h>
 
+#include "actor/event/gaps.h"
 #include "actor/groups/groups.h"
 #include "actor/groups/guests.h"
 #include "base/access/target.h"
@@ -250,4 +251,19 @@ HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
                ? hti_directory_find(node->directory, name.data, name.len)
                : ops->successor(node->parent_arg, pid);
     return next != pid ? next : 0;
+}
+
+bool hti_is_subscriber(ht_node *node, ht_ref ref)
+{
+    struct hti_directory *dir = node->directory;
+    struct hti_spin *mark = hti_lock_read(&dir->lock);
+    const struct hti_dir_actor *actor = hti_dir_actor_find(dir, ref);
+    const struct hti_dir_member *m =
+        actor != NULL ? LIST_FIRST(&actor->members) : NULL;
+
+    while (m != NULL && !hti_is_subscriber_scope(m->key.group->key)) {
+        m = LIST_NEXT(m, of_actor);
+    }
+    hti_unlock_read(&dir->lock, mark);
+    return m != NULL;
 }

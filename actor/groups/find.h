@@ -20,4 +20,8 @@ uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name);
  * actor named HT_ENTITIES. */
 uint64_t hti_receiver_of(ht_node *node, ht_bytes name, bool *ret_is_entity);
 
+/* Returns whether the actor, which may be remote, is a subscriber
+ * (event/gaps.h).  Takes the directory lock. */
+bool hti_is_subscriber(ht_node *node, ht_ref ref);
+
 #endif /* HTI_ACTOR_GROUPS_FIND_H */

@@ -4,6 +4,7 @@
  * show that the same steps have their effect if a member takes them. */
 #include <hardtack/layer.h>
 
+#include "cluster/route/route.h"
 #include "cluster/state/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/pipe.h"
@@ -174,6 +175,53 @@ static ht_err count_restricted(ht_actor *self, const ht_msg *msg, ht_call call)
     (void)call;
     restricted_casts += (ht_msg_restriction(msg) & HT_RESTRICT_ADMIN) != 0;
     return HT_OK;
+}
+
+static ht_err monitor_drops(ht_actor *self, void *arg)
+{
+    ht_set_state(self, arg);
+    return ht_monitor_drops(self);
+}
+
+static ht_err count_drops(ht_actor *self, const ht_event *event)
+{
+    *(unsigned *)ht_state(self) += event->kind == HT_EVENT_DROPPED;
+    return HT_OK;
+}
+
+TEST(test_a_role_may_report_a_gap_only_to_a_subscriber_that_it_may_send_to)
+{
+    static const ht_behavior behavior = {.init = monitor_drops,
+                                         .on_event = count_drops};
+    static const struct {
+        const char *rule, *scope;
+        unsigned told;
+    } cases[] = {
+        {"send group:news scope=hardtack.clients", "hardtack.clients", 1},
+        {"see group:news scope=hardtack.clients", "hardtack.clients", 0},
+        {"send group:news", NULL, 0},
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        static unsigned told;
+        struct pipe_node *b;
+        ht_ref ref;
+
+        begin(USUAL);
+        allow_role(cases[i].rule);
+        told = 0;
+        CHECK_OK(ht_spawn(a->node,
+                          &(ht_actor_spec){.behavior = &behavior, .arg = &told},
+                          &ref));
+        CHECK_OK(ht_group_join(a->node, cases[i].scope, "news", ref));
+        b = start("b", ROLE, USUAL);
+        dial(b, "a:1");
+        CHECK_OK(hti_cluster_remote_ops.signal(
+            b->cluster, hti_cluster_remote_ops.find_node(b->cluster, "a@test"),
+            &(struct hti_signal){.kind = HTI_SIGNAL_GAP, .to = ref.pid}));
+        pipe_run(w, 100);
+        assert_int_equal(told, cases[i].told);
+    }
 }
 
 /* A broadcast travels as one frame, and is delivered by other code than a

@@ -126,4 +126,83 @@ TEST(test_lost_messages_are_told)
     web_close(&w);
 }
 
+/* Reads an event stream until `text` appears in it. */
+static void expect_event(struct web *w, const char *text)
+{
+    char window[8192] = "";
+    const size_t kept = strlen(text);
+
+    memset(window, ' ', kept);
+    while (strstr(window, text) == NULL) {
+        struct pollfd p = {.fd = w->fd, .events = POLLIN};
+        ssize_t n;
+
+        memmove(window, window + strlen(window) - kept, kept);
+        assert_int_equal(poll(&p, 1, PATIENCE_MS), 1);
+        n = recv(w->fd, window + kept, sizeof(window) - kept - 1, 0);
+        CHECK(n > 0);
+        window[kept + (size_t)n] = '\0';
+    }
+}
+
+static double refused_as_full(ht_node *node)
+{
+    return node_metric(node, "hardtack_peer_full_refused_total");
+}
+
+/* Holds the fan-out actor while another node publishes, until that node refuses
+ * a publication because it knows that the actor's mailbox is full. */
+static ht_node *overflow_from_another_node(void)
+{
+    static const ht_dest all = {
+        .scope = HT_GATEWAY_SCOPE, .group = "g", .all = true};
+    static char text[60000];
+    static sem_t sent;
+    const ht_config config = node_config("far", HT_ENCRYPT_NONE, &gate.log);
+    ht_node *far = node_start(&config);
+    char address[64];
+
+    memset(text, 'x', sizeof(text));
+    CHECK_OK(ht_connect_wait(far, node_address(gate.node, address), NULL));
+    WAIT_FOR(ht_group_members(far, HT_GATEWAY_SCOPE, "g", NULL, 0) == 1);
+    CHECK(sem_init(&sent, 0, 0) == 0);
+    CHECK_OK(ht_run_in(gate.node, fanout(), hold, NULL, &sent));
+    WAIT_FOR(ht_cast_to(far, &all, "", text, sizeof(text)) == HT_EBUSY &&
+             refused_as_full(far) > 0);
+    CHECK(sem_post(&sent) == 0);
+    return far;
+}
+
+TEST(test_a_websocket_is_told_of_what_another_node_has_refused)
+{
+    struct web w;
+    ht_node *far;
+
+    subscribe(&w, "");
+    web_expect(&w, "\"ok\"");
+    far = overflow_from_another_node();
+    do {
+        web_next(&w, &f);
+        assert_int_equal(f.op, OP_TEXT);
+    } while (strstr(f.data, "\"error\"") == NULL);
+    assert_non_null(strstr(f.data, "\"from\":\"group:g\""));
+    assert_non_null(strstr(f.data, "HT_EBUSY"));
+    web_close(&w);
+    ht_node_free(far);
+}
+
+TEST(test_an_event_stream_is_told_of_what_another_node_has_refused)
+{
+    struct web w;
+    ht_node *far;
+
+    web_open(&w, gate.port);
+    web_say(&w, "GET /events?group=g HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    expect_event(&w, "\r\n\r\n");
+    far = overflow_from_another_node();
+    expect_event(&w, "something was missed");
+    web_close(&w);
+    ht_node_free(far);
+}
+
 CHECK_MAIN(setup, teardown)

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_gaps.c - publishers outpace their links and their subscribers on other
+ * simulated nodes.  A subscriber is told before any publisher's numbers skip,
+ * and again if it has missed the last ones.  Nobody else is told. */
+#include <hardtack/gateway.h>
+#include <hardtack/test.h>
+#include <hardtack/wait.h>
+
+#include "actor/state/state.h"
+#include "tests/lib/check.h"
+
+enum { PUBLISHERS_MAX = 3, SUBSCRIBERS = 4, CASTS = 400, BYTES_MAX = 40000 };
+
+struct publication {
+    unsigned publisher, number;
+    char padding[BYTES_MAX];
+};
+
+static struct subscriber {
+    uint32_t work_ms;
+    unsigned got, gaps, got_before_gap;
+    unsigned next[PUBLISHERS_MAX];
+} subscribers[SUBSCRIBERS];
+
+static const ht_dest news = {.scope = HT_GATEWAY_SCOPE,
+                             .group = "news",
+                             .all = true,
+                             .timeout_ms = HT_INFINITE};
+static ht_sim *sim;
+static unsigned publishers, finished, all_gaps;
+static bool waits;
+
+static ht_err monitor_drops(ht_actor *self, void *arg)
+{
+    ht_set_state(self, arg);
+    return ht_monitor_drops(self);
+}
+
+static ht_err hear(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct subscriber *s = ht_state(self);
+    unsigned head[2];
+
+    (void)call;
+    memcpy(head, ht_msg_args(msg).data, sizeof(head));
+    HT_SIM_CHECK(sim, head[1] == s->next[head[0]] ||
+                          (head[1] > s->next[head[0]] && s->gaps > 0));
+    s->next[head[0]] = head[1] + 1;
+    s->got++;
+    return s->work_ms != 0 ? ht_sleep(self, s->work_ms) : HT_OK;
+}
+
+static ht_err note_gap(ht_actor *self, const ht_event *event)
+{
+    struct subscriber *s = ht_state(self);
+
+    HT_SIM_CHECK(sim, event->kind == HT_EVENT_DROPPED);
+    s->gaps++;
+    s->got_before_gap = s->got;
+    return HT_OK;
+}
+
+static ht_err publish(ht_actor *self, void *arg)
+{
+    struct publication *p = arg;
+
+    for (p->number = 0; p->number < CASTS; p->number++) {
+        size_t bytes = offsetof(struct publication, padding) +
+                       ht_sim_random(sim, BYTES_MAX) / (1 + p->number % 3 * 50);
+        ht_err err = (waits ? ht_cast_wait : ht_cast_to)(ht_actor_node(self),
+                                                         &news, "", p, bytes);
+
+        HT_SIM_CHECK(sim, err == HT_OK || (!waits && (err == HT_EBUSY ||
+                                                      err == HT_EPARTIAL)));
+        if (ht_sim_random(sim, 20) == 0) {
+            HT_SIM_OK(sim, ht_sleep(self, 1 + ht_sim_random(sim, 20)));
+        }
+    }
+    finished++;
+    return HT_OK;
+}
+
+static bool knows_all(void *arg)
+{
+    (void)arg;
+    return ht_group_members(ht_sim_node(sim, 0), HT_GATEWAY_SCOPE, "news", NULL,
+                            0) == SUBSCRIBERS;
+}
+
+static bool has_finished(void *arg)
+{
+    (void)arg;
+    return finished == publishers;
+}
+
+/* Runs publishers on node 0 to their end.  Nodes 1 and 2 each have a quick and
+ * a slow subscriber. */
+static void run_publishers(unsigned count)
+{
+    static const ht_behavior subscriber = {
+        .init = monitor_drops, .handle = hear, .on_event = note_gap};
+    static const ht_behavior publisher = {.init = publish};
+    static struct publication publications[PUBLISHERS_MAX];
+
+    publishers = count;
+    finished = 0;
+    for (unsigned i = 0; i < SUBSCRIBERS; i++) {
+        ht_node *node = ht_sim_node(sim, 1 + i / 2);
+        const ht_actor_spec spec = {.behavior = &subscriber,
+                                    .arg = &subscribers[i],
+                                    .waits = true,
+                                    .mailbox_messages_max = i % 2 ? 8 : 0};
+        ht_ref ref;
+
+        subscribers[i] =
+            (struct subscriber){.work_ms = i % 2 * (1 + ht_sim_random(sim, 5))};
+        HT_SIM_OK(sim, ht_spawn(node, &spec, &ref));
+        HT_SIM_OK(sim, ht_group_join(node, HT_GATEWAY_SCOPE, "news", ref));
+    }
+    HT_SIM_CHECK(sim, ht_sim_until(sim, knows_all, NULL, 60000));
+    for (unsigned i = 0; i < count; i++) {
+        const ht_actor_spec spec = {
+            .behavior = &publisher, .arg = &publications[i], .waits = true};
+
+        publications[i].publisher = i;
+        HT_SIM_OK(sim, ht_spawn(ht_sim_node(sim, 0), &spec, NULL));
+    }
+    ht_sim_run(sim, ht_sim_random(sim, 100));
+    if (ht_sim_random(sim, 2) == 0) {
+        ht_sim_cut(sim, 0, 1);
+    } else {
+        ht_sim_pause(sim, 1, ht_sim_random(sim, 500));
+    }
+    HT_SIM_CHECK(sim, ht_sim_until(sim, has_finished, NULL, 60000));
+}
+
+static void check_subscribers(void)
+{
+    ht_sim_run(sim, 8000);
+    for (unsigned i = 0; i < SUBSCRIBERS; i++) {
+        const struct subscriber *s = &subscribers[i];
+        unsigned missed = publishers * CASTS - s->got;
+
+        HT_SIM_CHECK(sim, (s->gaps > 0) == (missed > 0));
+        HT_SIM_CHECK(sim, s->gaps <= missed);
+        if (publishers == 1 && s->next[0] < CASTS) {
+            HT_SIM_CHECK(sim, s->got_before_gap == s->got);
+        }
+        all_gaps += s->gaps;
+    }
+}
+
+static void flood(ht_sim *given, void *arg)
+{
+    (void)arg;
+    sim = given;
+    run_publishers(ht_sim_random(sim, 2) == 0 ? 1 : PUBLISHERS_MAX);
+    check_subscribers();
+    HT_SIM_CHECK(sim, ht_sim_node(sim, 0)->relations == 0);
+}
+
+static void flood_and_stop(ht_sim *given, void *arg)
+{
+    (void)arg;
+    sim = given;
+    run_publishers(1);
+    ht_sim_stop(sim, 0);
+    check_subscribers();
+}
+
+static void simulate(void (*test)(ht_sim *sim, void *arg), unsigned seeds)
+{
+    all_gaps = 0;
+    ht_sim_test(&(ht_sim_config){.nodes = 3,
+                                 .settings = "[limits]\noutbox_bytes = 1MiB\n"},
+                seeds, test);
+}
+
+TEST(test_exactly_those_that_miss_publications_are_told)
+{
+    waits = false;
+    simulate(flood, 20);
+    CHECK(all_gaps > 0);
+}
+
+TEST(test_publishers_that_wait_leave_no_gap)
+{
+    waits = true;
+    simulate(flood, 5);
+    assert_int_equal(all_gaps, 0);
+}
+
+TEST(test_a_node_reports_its_gaps_before_it_stops)
+{
+    waits = false;
+    simulate(flood_and_stop, 10);
+    CHECK(all_gaps > 0);
+}
+
+CHECK_MAIN(NULL, NULL)
