@@ -24,6 +24,14 @@ class Board(hardtack.Actor):
         return points
 
 
+class Match(hardtack.Entity):
+    points: int = 0
+
+    def score(self) -> None:
+        self.publish("scores", Score(self.points))
+        self.points += 1
+
+
 class FullSubscriber(Case):
     async def subscribe(self, node, publisher=None):
         """Returns a subscription that has joined its group."""
@@ -83,6 +91,16 @@ class FullSubscriber(Case):
         scores, points = await self.subscribe(node, publisher), itertools.count()
         with self.assertLogs("hardtack", "WARNING") as logs:
             await until(lambda: publisher.publish("scores", Score(next(points))) or "HT-CAST-LOST" in "".join(logs.output))
+        await self.read_until(hardtack.Overloaded, scores)
+
+    async def test_a_loop_raises_if_it_has_missed_the_publication_of_a_remote_entity(self):
+        node = await self.node(mailbox_messages=MAILBOX)
+        publisher = await self.node(peers=[address(node)], entities_alone=True)
+        publisher.host(Match)
+        scores, match = await self.subscribe(node, publisher), publisher.entity(Match, "one", timeout=PATIENCE)
+        with self.assertLogs("hardtack", "WARNING") as logs:
+            while "HT-CAST-LOST" not in "".join(logs.output):
+                await match.score()
         await self.read_until(hardtack.Overloaded, scores)
 
     async def test_the_end_of_the_node_skips_nothing_in_a_full_queue(self):

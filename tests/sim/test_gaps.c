@@ -7,6 +7,7 @@
 #include <hardtack/wait.h>
 
 #include "actor/state/state.h"
+#include "proto/admin/admin.pb-c.h"
 #include "tests/lib/check.h"
 
 enum { PUBLISHERS_MAX = 3, SUBSCRIBERS = 4, CASTS = 400, BYTES_MAX = 40000 };
@@ -195,6 +196,52 @@ TEST(test_a_node_reports_its_gaps_before_it_stops)
     waits = false;
     simulate(flood_and_stop, 10);
     CHECK(all_gaps > 0);
+}
+
+/* Sends what `hardtack cast --all` sends, until the subscriber is full. */
+static void cast_as_an_operator(ht_sim *given, void *arg)
+{
+    static const ht_behavior behavior = {
+        .init = monitor_drops, .handle = hear, .on_event = note_gap};
+    const ht_actor_spec spec = {.behavior = &behavior,
+                                .arg = subscribers,
+                                .waits = true,
+                                .mailbox_messages_max = 2};
+    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
+    Hardtack__Admin__CallRequest request = HARDTACK__ADMIN__CALL_REQUEST__INIT;
+    unsigned head[2] = {0};
+    ht_ref ref;
+
+    (void)arg;
+    sim = given;
+    subscribers[0] = (struct subscriber){.work_ms = 1000};
+    HT_SIM_OK(sim, ht_spawn(ht_sim_node(sim, 1), &spec, &ref));
+    HT_SIM_OK(
+        sim, ht_group_join(ht_sim_node(sim, 1), HT_GATEWAY_SCOPE, "news", ref));
+    target.scope = (char *)HT_GATEWAY_SCOPE;
+    target.group = (char *)"news";
+    request.target = &target;
+    request.args = (ProtobufCBinaryData){sizeof(head), (uint8_t *)head};
+    request.all = true;
+    for (; head[1] < 8; head[1]++) {
+        ht_args args = HT_ARGS_INIT;
+        ht_reply reply;
+
+        ht_sim_run(sim, 100);
+        ht_args_message(&args, &request.base);
+        HT_SIM_OK(sim,
+                  ht_call_name_wait(ht_sim_node(sim, 0), NULL, "hardtack.admin",
+                                    "Cast", args.data, args.len, 1000, &reply));
+        ht_reply_fini(&reply);
+        ht_args_fini(&args);
+    }
+    ht_sim_run(sim, 10000);
+    HT_SIM_CHECK(sim, subscribers[0].got < 8 && subscribers[0].gaps == 1);
+}
+
+TEST(test_the_cast_of_an_operator_is_a_publication)
+{
+    simulate(cast_as_an_operator, 1);
 }
 
 CHECK_MAIN(NULL, NULL)
