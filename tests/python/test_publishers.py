@@ -55,6 +55,7 @@ class FullSubscriber(Case):
                 self.assertEqual(await board.announce(points), points)
                 if reader:
                     self.assertEqual(await anext(reader), Score(points))
+            await until(lambda: logs.output)
         self.assertIn("HT-CAST-LOST", "".join(logs.output))
         await stuck.aclose()
         if reader:
