@@ -17,9 +17,9 @@ class Postgres:
     """A server that ends with the scene."""
     process: Any
 
-    def __init__(self, scene: Scene) -> None:
+    def __init__(self, scene: Scene, *options: str) -> None:
         # The script must not be killed, because it stops the server when its input ends.
-        self.process = subprocess.Popen([ROOT / "tests/storage/postgres"], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = subprocess.Popen([ROOT / "tests/storage/postgres", *options], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         scene.cleanups.append(self.process.communicate)
         self.conninfo = self.read()
         if self.conninfo.startswith("skip: "):

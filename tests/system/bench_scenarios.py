@@ -7,7 +7,7 @@ import re
 import sys
 from functools import partial
 
-from harness import ROOT, contains, equal
+from harness import ROOT, Skipped, contains, equal
 from harness.process import find_program, run
 from harness.scenarios import Scenario, add_scenario, scenario
 
@@ -41,6 +41,17 @@ def rows_of_rooms(scene):
     done = run(sys.executable, "-B", ROOT / "bench/run-rooms", "--alone", "--scale", "0.02", "--rounds", "1", "--build", scene.build, limit_s=600)
     equal(done.code, 0, f"the status after\n{done.out}{done.err}")
     equal(re.findall(r"^rooms, (.*?) +cpu_us +hardtack \d.* python \d", done.out, re.MULTILINE), ["chat", "large room", "match"], done.out)
+
+
+@scenario
+def rows_of_jobs(scene):
+    """The script waits until the queue is empty."""
+    command = [ROOT / "bench/run-jobs", "--alone", "--only", "drain", "--scale", "0.01", "--rounds", "1", "--build", scene.build]
+    done = run(sys.executable, "-B", *command, limit_s=600)
+    equal(done.code, 0, f"the status after\n{done.out}{done.err}")
+    if done.out.startswith("# no figures"):
+        raise Skipped(done.out)
+    equal(re.findall(r"^jobs, (.*?) +a second +hardtack \d.* python \d", done.out, re.MULTILINE), ["drain"], done.out)
 
 
 @scenario
