@@ -19,7 +19,7 @@
 
 /* The allowance of one process, and of all the processes of a link. */
 #define SENDER_BYTES_MAX (UINT64_C(1) << 20)
-#define LINK_BYTES_MAX (UINT64_C(64) << 20)
+#define LINK_BYTES_MAX   (UINT64_C(64) << 20)
 /* The approximate size of a message apart from its arguments. */
 #define MESSAGE_BYTES 128
 /* The metadata that marks a cast to an entity as checked by this file. */
@@ -34,7 +34,8 @@ static struct hti_erl_key key_of(ht_bytes entity)
 
 bool ht_entities_must_accept(ht_node *node, const ht_msg *msg)
 {
-    return hti_bytes_equal(ht_msg_metadata(msg), hti_bytes_of(CHECKED)) && hti_rt_is_erlang(node, ht_msg_from(msg).node);
+    return hti_bytes_equal(ht_msg_metadata(msg), hti_bytes_of(CHECKED)) &&
+           hti_rt_is_erlang(node, ht_msg_from(msg).node);
 }
 
 void ht_entities_set_full(ht_node *node, const char *name, bool is_full)
@@ -48,20 +49,24 @@ void ht_entities_set_full(ht_node *node, const char *name, bool is_full)
     if (!is_full) {
         c->erl->full_entities -= hti_erl_take(&c->erl->table, key, NULL);
     } else if (!hti_erl_get(&c->erl->table, key, NULL)) {
-        c->erl->full_entities += hti_erl_put(&c->erl->table, key, "", 0) == HT_OK;
+        c->erl->full_entities +=
+            hti_erl_put(&c->erl->table, key, "", 0) == HT_OK;
     }
 }
 
 static bool is_entity_full(struct hti_erl_cluster *erl, ht_bytes name)
 {
-    return erl->full_entities > 0 && (hti_erl_get(&erl->table, key_of(name), NULL) || hti_erl_get(&erl->table, key_of(hti_bytes_of("")), NULL));
+    return erl->full_entities > 0 &&
+           (hti_erl_get(&erl->table, key_of(name), NULL) ||
+            hti_erl_get(&erl->table, key_of(hti_bytes_of("")), NULL));
 }
 
 /* ---- allowances ---------------------------------------------------------- */
 
 /* Returns the sender's entry, after moving it to the front.  A new sender
  * replaces the one that has been silent longest. */
-static struct hti_erl_sender *sender_of(struct hti_erl_allowance *a, uint64_t pid)
+static struct hti_erl_sender *sender_of(struct hti_erl_allowance *a,
+                                        uint64_t pid)
 {
     struct hti_erl_sender found = {.pid = pid};
     size_t i = 0;
@@ -84,7 +89,8 @@ static bool charge(struct hti_erl_allowance *a, const struct hti_view *view)
     const uint64_t bytes = MESSAGE_BYTES + view->args.len;
     struct hti_erl_sender *sender = sender_of(a, view->from);
 
-    if (sender->bytes + bytes > SENDER_BYTES_MAX || a->bytes + bytes > LINK_BYTES_MAX) {
+    if (sender->bytes + bytes > SENDER_BYTES_MAX ||
+        a->bytes + bytes > LINK_BYTES_MAX) {
         return false;
     }
     sender->bytes += bytes;
@@ -92,7 +98,8 @@ static bool charge(struct hti_erl_allowance *a, const struct hti_view *view)
     return true;
 }
 
-ht_err hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is_cast)
+ht_err
+hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is_cast)
 {
     struct hti_erl_allowance *allowance = &link->erl->allowance;
     struct hti_erl_cluster *erl = link->cluster->erl;
@@ -105,7 +112,8 @@ ht_err hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is
         view->metadata = hti_bytes_of(CHECKED);
         is_full = is_entity_full(erl, view->to_name);
     }
-    if ((!is_full && !hti_rt_is_flooded(link->cluster->node, view)) || charge(allowance, view)) {
+    if ((!is_full && !hti_rt_is_flooded(link->cluster->node, view)) ||
+        charge(allowance, view)) {
         view->above = &link->above;
         return HT_OK;
     }
