@@ -9,8 +9,8 @@
  * already be in its mailbox, and would arrive after a gap.
  *
  * Even then each process has a small *allowance*, so that a flood does not end
- * the processes that send only now and then.  The allowances are renewed once
- * no receiver is over its limits. */
+ * the processes that send only now and then.  An allowance is renewed once the
+ * receiver that it was spent on has room again, or once every receiver has. */
 #include <hardtack/layer.h>
 #include <string.h>
 
@@ -82,17 +82,40 @@ static struct hti_erl_sender *sender_of(struct hti_erl_allowance *a,
     return a->senders;
 }
 
+static uint64_t receiver_of(const struct hti_view *view)
+{
+    return view->to_name.data != NULL ? hti_erl_name_pid(view->to_name)
+                                      : view->to;
+}
+
+/* Renews the sender's allowance if it was all spent on this cast's receiver,
+ * which has room again. */
+static void renew(struct hti_erl_allowance *a, const struct hti_view *view)
+{
+    for (size_t i = 0; i < HTI_ERL_SENDERS; i++) {
+        struct hti_erl_sender *sender = &a->senders[i];
+
+        if (sender->pid == view->from && sender->bytes > 0 &&
+            sender->receiver != 0 && sender->receiver == receiver_of(view)) {
+            a->bytes -= sender->bytes;
+            sender->bytes = 0;
+        }
+    }
+}
+
 /* Charges a message to its sender's allowance, or returns false if it does not
  * fit. */
 static bool charge(struct hti_erl_allowance *a, const struct hti_view *view)
 {
     const uint64_t bytes = MESSAGE_BYTES + view->args.len;
+    const uint64_t to = receiver_of(view);
     struct hti_erl_sender *sender = sender_of(a, view->from);
 
     if (sender->bytes + bytes > SENDER_BYTES_MAX ||
         a->bytes + bytes > LINK_BYTES_MAX) {
         return false;
     }
+    sender->receiver = sender->bytes == 0 || sender->receiver == to ? to : 0;
     sender->bytes += bytes;
     a->bytes += bytes;
     return true;
@@ -103,7 +126,7 @@ hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is_cast)
 {
     struct hti_erl_allowance *allowance = &link->erl->allowance;
     struct hti_erl_cluster *erl = link->cluster->erl;
-    bool is_full = false;
+    bool is_full = false, has_room;
 
     if (allowance->bytes > 0 && link->above == 0 && erl->full_entities == 0) {
         memset(allowance, 0, sizeof *allowance);
@@ -112,8 +135,11 @@ hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is_cast)
         view->metadata = hti_bytes_of(CHECKED);
         is_full = is_entity_full(erl, view->to_name);
     }
-    if ((!is_full && !hti_rt_is_flooded(link->cluster->node, view)) ||
-        charge(allowance, view)) {
+    has_room = !is_full && !hti_rt_is_flooded(link->cluster->node, view);
+    if (has_room && is_cast && allowance->bytes > 0) {
+        renew(allowance, view);
+    }
+    if (has_room || charge(allowance, view)) {
         view->above = &link->above;
         return HT_OK;
     }
