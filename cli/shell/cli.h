@@ -83,7 +83,7 @@ extern const struct command start_commands[], cookie_commands[],
     cert_commands[], token_commands[], look_commands[], actors_commands[],
     inspect_commands[], tap_commands[], top_commands[], message_commands[],
     kind_commands[], kv_commands[], backup_commands[], raft_commands[],
-    why_commands[], entities_commands[], subprocess_commands[];
+    why_commands[], entities_commands[], jobs_commands[], subprocess_commands[];
 
 /* Prints "hardtack: " and a message to stderr, escaping it as say() does. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -219,7 +219,7 @@ class Node:
     def run(self, command: str, *args: object, **options: Any) -> Result:
         """Runs a command of the program against this node, over its socket."""
         head: list[object] = [command]
-        if command in ("kv", "raft", "entities"):  # Their commands have two words.
+        if command in ("kv", "raft", "entities", "jobs"):  # Their commands have two words.
             head, args = [command, args[0]], args[1:]
         if "-t" not in args:
             head += ["-t", f"{LIMIT_S // 2}s"]

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mail_plugin - hosts job queues if its arguments contain "host", and serves
+ * the queue "mail" of mail.proto if they contain "work". */
+#include <hardtack/jobs.h>
+#include <hardtack/plugin.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mail.pb-ht.h"
+
+static void mailer_send(Mail__Mailer_Service *service,
+                        const Mail__Letter *in,
+                        Mail__Sent_Closure reply,
+                        void *call)
+{
+    Mail__Sent out = MAIL__SENT__INIT;
+
+    (void)service;
+    out.to = in->to;
+    out.attempt = ht_job_current(ht_current())->attempt;
+    out.process = (uint32_t)getpid();
+    while (in->gate[0] != '\0' && access(in->gate, F_OK) != 0) {
+        if (ht_sleep(ht_current(), 10) != HT_OK) {
+            return;
+        }
+    }
+    if (strcmp(in->to, "crash") == 0 && out.attempt == 1) {
+        (void)raise(SIGKILL);
+    }
+    if (strcmp(in->to, "bad") == 0) {
+        ht_fail(call, HT_EARGS, "no such \033[31maddress");
+    } else {
+        reply(&out, call);
+    }
+}
+
+static ht_err start(ht_node *node, const char *args)
+{
+    static const Mail__Mailer_Service mailer = MAIL__MAILER__INIT(mailer_);
+    static const ht_behavior behavior = {.handle = ht_serve,
+                                         .service = &mailer.base};
+    const ht_actor_spec worker = {.behavior = &behavior, .waits = true};
+    ht_err err = strstr(args, "host") != NULL ? ht_jobs_host(node) : HT_OK;
+
+    return err == HT_OK && strstr(args, "work") != NULL
+               ? ht_jobs_serve(node, "mail", &worker, 4)
+               : err;
+}
+
+HT_PLUGIN = {HT_PLUGIN_ABI, "mail", start, NULL};
