@@ -115,6 +115,19 @@ groups:
         annotations:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
           description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors. Repair the cause, or cancel the post; see docs/data.md#a-post-that-fails. The alert ends 65 minutes later."
+      # A queue exports no metrics between a move and its next call, which it makes itself within a minute.
+      - alert: HardtackJobsFailed
+        expr: max without (instance, pod) (max_over_time(hardtack_jobs_failed[3m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "jobs of the queue {{ $labels.queue }} have failed"
+          description: "`hardtack jobs ls {{ $labels.queue }} --failed` lists them with their errors. Retry or delete them; see docs/jobs.md#failed-jobs. The alert ends three minutes later."
+      - alert: HardtackJobsWithoutWorker
+        expr: max without (instance, pod) (hardtack_jobs_unserved_seconds) >= 60
+        labels: {severity: critical}
+        annotations:
+          summary: "a due job of the queue {{ $labels.queue }} has waited a minute without a worker"
+          description: "Start a worker. If one runs, look for HT-JOB-UNSERVED in its log, and for a misspelt queue in `hardtack jobs`."
       # The second term catches a supervisor that gave up before the first scrape.
       # A single burst of restarts, as when one node is upgraded, is too short to trigger the alert.
       # A rolling upgrade can trigger it, if it keeps causing restarts for more than about two minutes.

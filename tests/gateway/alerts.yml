@@ -98,3 +98,38 @@ tests:
               summary: the certificate of the node on a expires within 14 days
               description: Replace its files, and reload.
       - {eval_time: 22m, alertname: HardtackCertificateExpires, exp_alerts: []}
+  - name: failed jobs raise one alert, which outlasts a move and ends after they are retried
+    interval: 1m
+    input_series:
+      # A job fails at minute 10.  The queue's host ends at minute 20, and the job is retried at minute 31.
+      - {series: 'hardtack_jobs_failed{instance="a", queue="mail"}', values: 0x9 1x9 stale}
+      - {series: 'hardtack_jobs_failed{instance="b", queue="mail"}', values: _x21 1x9 0x20}
+      - {series: 'hardtack_jobs_failed{instance="b", queue="video"}', values: 0x50}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: HardtackJobsFailed, exp_alerts: []}
+      - &failed
+        eval_time: 10m
+        alertname: HardtackJobsFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations:
+              summary: jobs of the queue mail have failed
+              description: "`hardtack jobs ls mail --failed` lists them with their errors. Retry or delete them; see docs/jobs.md#failed-jobs. The alert ends three minutes later."
+      - {<<: *failed, eval_time: 20m}
+      - {<<: *failed, eval_time: 21m}
+      - {eval_time: 34m, alertname: HardtackJobsFailed, exp_alerts: []}
+  - name: a due job without a worker raises an alert after a minute, but the restart of a worker does not
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_jobs_unserved_seconds{instance="a", queue="mial"}', values: 0 30+60x3 0x5}
+      - {series: 'hardtack_jobs_unserved_seconds{instance="a", queue="mail"}', values: 0 0 45 0x7}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: HardtackJobsWithoutWorker, exp_alerts: []}
+      - eval_time: 2m
+        alertname: HardtackJobsWithoutWorker
+        exp_alerts:
+          - exp_labels: {severity: critical, queue: mial}
+            exp_annotations:
+              summary: a due job of the queue mial has waited a minute without a worker
+              description: Start a worker. If one runs, look for HT-JOB-UNSERVED in its log, and for a misspelt queue in `hardtack jobs`.
+      - {eval_time: 5m, alertname: HardtackJobsWithoutWorker, exp_alerts: []}

@@ -69,7 +69,7 @@ bootstrap = yes
 dashboard = local
 %s""" % (scene.make_cookie(), scene.path("kv"),
        "[entities]\n[subprocess sums]\nplugin = %s\n" % scene.plugin("calculator") if hosts else ""))
-    load = ["--load", scene.plugin("entity")] if hosts else []
+    load = ["--load", scene.plugin("entity"), "--load", scene.plugin("mail") + ":host work"] if hosts else []
     s = scene.node("s", "--gateway-port", "any", *load, config=config)
     s.run("kv", "put", "motd", "Ahoy")
     # What a member says of itself is some moments old.
@@ -151,6 +151,7 @@ def exported(scene):
     """The names of all metrics of a node that has a store, entities, a subprocess, a gateway, a link."""
     s = with_store(scene, hosts=True)
     until("it hosts", lambda: "hardtack_entity_storage_lost" in scrape(s))
+    until("a job queue is awake", lambda: "hardtack_jobs_failed" in scrape(s))
     s.sees(scene.node("a", "--connect", s.address()))
     types = families(scrape(s))
     return set(types) | {name + "_bucket" for name in types if types[name] == "histogram"}
