@@ -501,6 +501,27 @@ TEST(test_a_value_that_is_too_long_for_an_index_is_refused)
     check_write(write_of(shard, "x", 1, "short"), HT_OK);
 }
 
+/* Makes the server believe that the database `stale` needs to be vacuumed.  An
+ * open transaction keeps autovacuum from curing that. */
+TEST(test_a_write_is_retried_while_the_server_avoids_a_wraparound)
+{
+    struct request write = write_of(begin(""), "x", 1, "one");
+    PGconn *holder = server_connect(PRIMARY);
+
+    sql(admin, "CREATE DATABASE stale");
+    sql(admin, "UPDATE pg_database SET datfrozenxid ="
+               "  (txid_current() + (1::int8 << 31) + 500000)::text::xid"
+               "  WHERE datname = 'stale'");
+    sql(holder, "BEGIN; ALTER DATABASE stale RENAME TO locked");
+    sql(admin, "VACUUM FREEZE");
+    check_fails(write, HT_EFAILED, "wraparound");
+    sql(holder, "UPDATE pg_database SET datfrozenxid = '3'"
+                "  WHERE datname = 'locked'; COMMIT");
+    sql(admin, "VACUUM FREEZE");
+    check_write(write, HT_OK);
+    PQfinish(holder);
+}
+
 TEST(test_a_row_that_violates_a_policy_is_refused)
 {
     ht_entity_shard shard;
