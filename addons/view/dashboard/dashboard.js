@@ -614,6 +614,27 @@ function showEntities(nodes) {
   });
 }
 
+// Maps the name of each job queue to its nonzero gauges.  While a queue moves, two nodes may report it.
+function jobQueues(nodes) {
+  const queues = new Map();
+  for (const { name, labels, value } of nodes.flatMap((n) => n.metrics || [])) {
+    const label = name.startsWith("hardtack_jobs_") && !name.endsWith("_total") && value && /^queue="(.*)"$/s.exec(labels)?.[1];
+    if (!label) continue;
+    const queue = label.replace(/\\(.)/gs, (_, letter) => (letter === "n" ? "\n" : letter));
+    queues.set(queue, { ...queues.get(queue), [name.slice("hardtack_jobs_".length)]: value });
+  }
+  return queues;
+}
+
+function showJobs(nodes) {
+  const rows = [...jobQueues(nodes)].sort(([a], [b]) => a.localeCompare(b));
+  table("jobs", rows, ([queue]) => queue, ([queue, is]) => [
+    [queue, "words"], [short(is.waiting), "n"], [short(is.running), "n"], [short(is.failed), is.failed ? "n bad" : "n"],
+    [short(is.undelivered), is.undelivered ? "n warn" : "n"], [short(is.workers), is.unserved_seconds ? "n bad" : "n"], [short(is.slots), "n"],
+    [is.oldest_due_seconds ? lasting(1000 * is.oldest_due_seconds) : "–", "n"],
+  ]);
+}
+
 // Offers nodes in a select, and chooses the one that the URL names, or else the gateway's own.
 function chooseNode(select, nodes) {
   const chosen = route.query.get("node") || view.node;
@@ -706,6 +727,7 @@ const VIEWS = {
     posts.show(context());
     inspector.show(context());
   },
+  jobs: showJobs,
   subprocesses: showSubprocesses,
   store: showStores,
   clients: showClients,
