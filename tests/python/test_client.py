@@ -152,6 +152,10 @@ class Cart(hardtack.Entity):
     async def names(self) -> list[str]:
         return []
 
+class Stock(hardtack.Actor):
+    def add_item(self, name: str, count: int = 1) -> int:
+        return count
+
 class Log(hardtack.Actor):
     @hardtack.cast
     def note(self, text: str) -> None:
@@ -167,7 +171,7 @@ class Adder(hardtack.Actor, service=DESCRIPTOR):
 # A line with a comment must get the error that it names, and the other lines none.
 CALLER = """
 import hardtack
-from shop import Adder, Cart, Log
+from shop import Adder, Cart, Log, Stock
 
 async def right(node: hardtack.Node, ref: hardtack.Ref) -> list[hardtack.Proxy]:
     cart, log = node.entity(Cart, "a", timeout=1), node.actor(ref, Log)
@@ -183,6 +187,24 @@ async def right(node: hardtack.Node, ref: hardtack.Ref) -> list[hardtack.Proxy]:
     method: hardtack.proxy.Method = cart.names
     await loose.anything(method)
     return [cart, log]
+
+class Order(hardtack.Entity):
+    def place(self) -> None:
+        job = self.node.queue("stock", Stock, key=self.id, then=self.place).add_item
+        self.post(job, "rum")
+        self.post(job.cancel)
+
+async def jobs(node: hardtack.Node, other: hardtack.blocking.Node) -> int:
+    queue, blocking = node.queue("stock", Stock, key="a"), other.queue("stock", Stock, key="a")
+    await queue.add_item.enqueue("rum", count=2)
+    blocking.add_item.enqueue("rum")
+    await queue.add_itme.enqueue("rum")  # attr-defined
+    await queue.add_item.enqueue(1)  # arg-type
+    await queue.add_item("rum")  # operator
+    text: str = await queue.add_item.result()  # assignment
+    blocking.add_item.enqueue()  # call-arg
+    text = blocking.add_item.result(timeout=1)  # assignment
+    return await queue.add_item.result() + await queue.add_item.cancel() + blocking.add_item.cancel() + len(text)
 
 async def wrong(node: hardtack.Client, other: hardtack.blocking.Client, kept: hardtack.Proxy[Cart]) -> None:
     cart = node.entity(Cart, "a")

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The types that mypy_plugin.py gives to the methods of a proxy.  They do not exist at run time."""
 
+import datetime
 from collections.abc import AsyncIterator, Iterator
 from typing import Generic, ParamSpec, TypeVar
 
-from . import blocking, proxy
+from . import blocking, jobs, proxy
 
 _P = ParamSpec("_P")
 _Result = TypeVar("_Result")
@@ -19,3 +20,11 @@ class BlockingMethod(blocking.Method, Generic[_P, _Result, _Item]):
     def __call__(self, /, *args: _P.args, **fields: _P.kwargs) -> _Result: ...
     def cast(self, /, *args: _P.args, **fields: _P.kwargs) -> None: ...
     def stream(self, /, *args: _P.args, **fields: _P.kwargs) -> Iterator[_Item]: ...
+
+class Job(jobs.Job, Generic[_P, _Result, _Item]):
+    async def enqueue(self, /, *args: _P.args, **fields: _P.kwargs) -> None: ...
+    async def result(self, timeout: float | datetime.timedelta | None = None) -> _Result: ...
+
+class BlockingJob(blocking.Job, Generic[_P, _Result, _Item]):
+    def enqueue(self, /, *args: _P.args, **fields: _P.kwargs) -> None: ...
+    def result(self, timeout: float | datetime.timedelta | None = None) -> _Result: ...

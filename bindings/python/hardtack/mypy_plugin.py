@@ -16,8 +16,13 @@ from .service import HOOKS
 
 SERVED = "hardtack.actors.Served"
 CHECKED = "hardtack.checked"
-METHOD_TYPES = {"hardtack.proxy.Proxy": "Method", "hardtack.blocking.Proxy": "BlockingMethod"}
-MAKERS = {"entity": "cls", "actor": "service", "group": "service"}  # the Node methods that return a proxy, and their class parameters
+METHOD_TYPES = {
+    "hardtack.proxy.Proxy": "Method",
+    "hardtack.blocking.Proxy": "BlockingMethod",
+    "hardtack.jobs.Jobs": "Job",
+    "hardtack.blocking.Jobs": "BlockingJob",
+}
+MAKERS = {"entity": "cls", "actor": "service", "group": "service", "queue": "cls"}  # the Node methods that return a proxy, and their class parameters
 ANY = types.AnyType(types.TypeOfAny.special_form)
 
 
