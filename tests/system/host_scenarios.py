@@ -73,6 +73,16 @@ def an_exit_handler_after_openssls_runs_terminate(scene):
 
 
 @scenario
+def the_notes_example_keeps_its_entities_between_runs(scene):
+    scene.make_cookie()
+    notes = scene.build + "/examples/notes/notes"
+    equal(run(scene, notes, "alice", "Buy biscuits").stdout, "\n")
+    equal(run(scene, notes, "bob", "Scrub the deck").stdout, "\n")
+    equal(run(scene, notes, "alice", "Set sail").stdout, "Buy biscuits\n")
+    contains(run(scene, notes, "no/slashes", "Ahoy", code=1).stderr, "no entity can have this name")
+
+
+@scenario
 def exit_in_a_callback(scene):
     contains(run(scene, host(scene), "exit-in-a-callback").stderr, "a callback cannot free a node")
 
