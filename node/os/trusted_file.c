@@ -37,10 +37,11 @@ static ht_err failed(const char *path, char *why, size_t why_len)
                                                : HT_EIO;
 }
 
-/* Returns whether the file is in a Kubernetes Secret volume, which only the
- * pod's own containers can see.  We recognize such a volume because it is
- * read-only, and its files are symbolic links into a directory whose name
- * starts with "..". */
+/* Guesses whether the file is in a Kubernetes Secret volume, which only the
+ * pod's own containers can see.  Such a volume is read-only, and its files are
+ * symbolic links into a directory whose name starts with "..".  We do not look
+ * for the link, so any file on a read-only mount matches if a component of its
+ * real path starts with "..". */
 static bool in_secret_volume(int fd, const char *path)
 {
     char real[PATH_MAX];
