@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests and benchmarks on real processes share.  tests/README.md lists the modules."""
+"""Helpers for the tests and benchmarks that run real processes.  tests/README.md lists the modules."""
 from .checks import Failed, Skipped, TimedOut, contains, equal
 from .node import ROOT, Node, Scene
 from .process import LIMIT_S, until

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the alerts of config/alerts.yml with promtool on the metrics of real nodes."""
+"""Uses promtool to evaluate the rules in config/alerts.yml against the metrics of real nodes."""
 import json
 import re
 import subprocess
@@ -13,7 +13,7 @@ RULES = ROOT / "config/alerts.yml"
 
 
 def scrape(nodes: Iterable[Node]) -> dict[str, float]:
-    """Returns the series that the rules use, with the labels that Prometheus adds."""
+    """Returns the current value of each series that the rules use, labelled as Prometheus would label it."""
     names, series = set(re.findall(r"\w+", RULES.read_text())), {}
     for node in nodes:
         status = node.run("status", "--json", code=None)
@@ -26,9 +26,9 @@ def scrape(nodes: Iterable[Node]) -> dict[str, float]:
 
 
 def firing(scene: Scene, before: Mapping[str, float], now: Mapping[str, float]) -> set[str]:
-    """Returns the alerts that fire if the series change from `before` to `now`, and stay so for 20 minutes."""
+    """Returns the alerts that fire if the series change from `before` to `now` and then stay constant for 20 minutes."""
     rows = [{"series": name, "values": f"{before.get(name, value):f} {value:f}+0x20"} for name, value in now.items()]
-    # promtool prints the samples that it has not been told to expect.
+    # The test expects no samples, so promtool fails and prints every alert that fires.
     query = {"expr": 'max_over_time(ALERTS{alertstate="firing"}[20m])', "eval_time": "20m", "exp_samples": []}
     test = {"rule_files": [str(RULES)], "tests": [{"interval": "1m", "input_series": rows, "promql_expr_test": [query]}]}
     done = subprocess.run(["promtool", "test", "rules", scene.write("alerts.json", json.dumps(test))],
@@ -40,7 +40,7 @@ def firing(scene: Scene, before: Mapping[str, float], now: Mapping[str, float]) 
 
 
 def await_alerts(scene: Scene, nodes: Collection[Node], expected: Collection[str], before: Mapping[str, float] | None = None) -> None:
-    """Waits until exactly these alerts would fire.  Their names lack the prefix "Hardtack"."""
+    """Waits until exactly the `expected` alerts would fire.  Give their names without the prefix "Hardtack"."""
     seen: list[set[str]] = []
 
     def agree() -> bool:

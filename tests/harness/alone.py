@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes whose store is kept in PostgreSQL."""
+"""Nodes that keep their store in PostgreSQL instead of Raft."""
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -10,13 +10,13 @@ from .store import Network, Store
 
 
 def alone_config(scene: Scene, url: str, kv: str = "", types: str = "tally", security: str = "") -> str:
-    """Returns the text of a file that is the same for all nodes.  `kv` has more lines of [kv]."""
+    """Returns a configuration that all nodes can share.  `kv` holds extra lines for the [kv] section."""
     return (f"[node]\nthreads = 1\n[security]\ncookie_file = {scene.make_cookie()}\n{security}\n[kv]\npostgres = main\n{kv}\n"
             f"[postgres main]\nurl = {url}\n" + (f"types = {types}\n" if types else ""))
 
 
 class Alone(Store):
-    """The nodes 1, 2 and so on, each of which hosts the type tally of entity_plugin.c."""
+    """A cluster of nodes numbered from 1, each hosting the `tally` entity type of entity_plugin.c."""
     options: Sequence[str] = ["--redial-max", "200ms"]
 
     def __init__(self, scene: Scene, url: str, size: int = 3, settings: str = "") -> None:
@@ -53,7 +53,7 @@ class Pair(Postgres):
         until("the standby is synchronous", lambda: self.rows("SELECT 1 FROM pg_stat_replication WHERE sync_state = 'sync'"))
 
     def lose_primary(self) -> None:
-        """The pooler then leads to the standby, which is not promoted yet."""
+        """Crashes the primary and points PgBouncer at the standby, without promoting the standby."""
         self.do("crash")
         standby = self.conninfo.replace("port=5432", "port=5433")
         settings = Path(standby.split()[0].removeprefix("host="), "pooler.ini")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Certificates that openssl makes, for servers and for peers."""
+"""Creates certificates for servers and peers with the openssl command."""
 import os
 
 from .node import Scene
@@ -12,7 +12,10 @@ def openssl(*args: str) -> str:
 
 def certificate(scene: Scene, name: str, valid_for: str = "IP:127.0.0.1", *, by: tuple[str, str] | None = None,
                 extension: str = "") -> tuple[str, str]:
-    """Returns the paths of a certificate and of its key.  It is self-signed, unless `by` has the paths of an authority."""
+    """Creates a certificate, and returns its path and the path of its key.
+
+    The certificate is self-signed, unless `by` gives the certificate and key of an authority.
+    """
     paths = scene.path(name + ".pem"), scene.path(name + ".key")
     openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
             "-subj", "/CN=" + name, "-addext", "subjectAltName=" + valid_for, "-out", paths[0], "-keyout", paths[1],

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ways in which a test ends early."""
+"""Assertions, and the exceptions that fail or skip a test."""
 from collections.abc import Container
 
 
 class Failed(Exception):
-    """Something is not as it should be."""
+    """A check has failed."""
 
 
 class TimedOut(Failed):
-    """Something has not happened within the time that a test allows for it."""
+    """The test gave up waiting for something."""
 
 
 class Skipped(Exception):

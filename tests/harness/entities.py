@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes that host the entities of entity_plugin.c, and loads on them."""
+"""Nodes that host the entities of entity_plugin.c, a PostgreSQL server for them, and a load generator."""
 import decimal
 import json
 import subprocess
@@ -14,11 +14,11 @@ from .store import Store
 
 
 class Postgres:
-    """A server that ends with the scene."""
+    """A private PostgreSQL server that is stopped when the scene ends."""
     process: Any
 
     def __init__(self, scene: Scene, *options: str) -> None:
-        # The script must not be killed, because it stops the server when its input ends.
+        # Do not use scene.spawn(), which would kill the script.  It must see the end of its input to stop the server.
         self.process = subprocess.Popen([ROOT / "tests/storage/postgres", *options], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         scene.cleanups.append(self.process.communicate)
         self.conninfo = self.read()
@@ -38,7 +38,7 @@ class Postgres:
         equal(answer, command)
 
     def pooler(self) -> str:
-        """Starts PgBouncer in transaction mode, and returns the connection string that leads through it."""
+        """Starts PgBouncer in transaction mode, and returns a connection string for it."""
         self.do("start pooler")
         return self.conninfo.replace("port=5432", "port=6432")
 
@@ -49,18 +49,19 @@ class Postgres:
         return done.stdout
 
     def rows(self, query: str) -> list[list[Any]]:
-        """Returns the rows of a query as JSON gives them, with exact numbers."""
+        """Runs a query and returns its rows as lists of JSON values.  Fractions become Decimals, so they stay exact."""
         rows = json.loads(self.sql(f"SELECT coalesce(json_agg(q), '[]') FROM ({query}) q"), parse_float=decimal.Decimal)
         return [list(row.values()) for row in rows]
 
 
 class Hosts(Store):
     """Members of a store that also host entities."""
-    # Links keep their default times: a lease ends long before a silent node is given up.
+    # Keep the default heartbeat and silence timeout, so that a lease expires long before a silent node is declared
+    # dead.
     options: Sequence[str] = ["--redial-max", "200ms"]
 
     def __init__(self, scene: Scene, conninfo: str = "", only: int | None = None, **more: Any) -> None:
-        """With `only`, the node of that index is the only host."""
+        """If `only` is given, only the node with that index hosts entities."""
         self.conninfo, self.only = conninfo, only
         super().__init__(scene, **more)
         self.settle()
@@ -70,20 +71,20 @@ class Hosts(Store):
         return super().arguments(index) + ["--load", self.scene.plugin("entity") + ":" + args]
 
     def caller(self, *args: str) -> Node:
-        """Starts a node that is no member and hosts nothing, with cables that are never cut."""
+        """Starts a node that is not a store member and hosts nothing.  It dials the members directly, bypassing any proxies."""
         node = self.scene.node("caller", "--load", self.scene.plugin("entity") + ":none", *self.options, *args,
                                *[word for n in self.nodes.values() for word in ("--connect", n.address())])
         node.sees(*self.nodes.values())
         return node
 
     def settle(self, but: int | None = None) -> None:
-        """Waits until the hosts that run have all shards, in equal parts."""
+        """Waits until all shards are spread evenly over the running hosts, not counting the host with index `but`."""
         hosts = [n for i, n in self.running().items() if i != but and self.only in (None, i)]
         await_even_shards(hosts, types=2 if self.conninfo else 1)
 
 
 def await_even_shards(hosts: Sequence[Node], types: int) -> None:
-    """Waits until these hosts have all shards of so many types, in equal parts."""
+    """Waits until there are `types` entity types, and all the shards of each are spread evenly over `hosts`."""
     def is_even(row: Any) -> bool:
         shards = {member["node"]: member["shards"] for member in row["members"]}
         return set(shards) == {host.full for host in hosts} and sum(shards.values()) == row["shards_count"] and \
@@ -97,7 +98,7 @@ def await_even_shards(hosts: Sequence[Node], types: int) -> None:
 
 
 def run_load(node: Node, prefix: str, entities: int, *methods: str, **plan: object) -> Any:
-    """Returns the Report for a Plan of tally.proto."""
+    """Runs a load on `node`, and returns its Report.  The arguments form a Plan; see tally.proto for both messages."""
     plan = {"prefix": prefix, "entities": entities, "methods": methods, "timeout_ms": 1000 * LIMIT_S, **plan}
     return node.run("call", "load", "Run", json.dumps(plan), "-t", "10m", limit=600).json()
 
@@ -107,7 +108,7 @@ def total(node: Node, prefix: str, entities: int) -> Any:
 
 
 class Load:
-    """A load that runs until stop()."""
+    """A load that runs in the background until stop() is called."""
 
     def __init__(self, node: Node, *args: Any, **plan: Any) -> None:
         self.node = node

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real erl nodes and ours, with a port mapper of their own."""
+"""Runs real Erlang nodes together with Hardtack nodes, using a private epmd."""
 import contextlib
 import functools
 import os
@@ -16,14 +16,14 @@ from .checks import Failed, Skipped
 from .node import ROOT, Node, Scene
 from .process import LIMIT_S, find_program, until
 
-# One scheduler that does not spin: many nodes run at once.
+# Many nodes run at the same time, so give each one scheduler and turn off busy waiting.
 MODEST = ["+S", "1", "+SDcpu", "1", "+SDio", "1", "+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"]
 COMPILING = threading.Lock()
 
 
 @functools.cache
 def compiled() -> tempfile.TemporaryDirectory[str]:
-    """Returns the folder of console.beam, which is removed when the program ends."""
+    """Compiles tests/erlang/console.erl once, into a temporary folder that is removed when the program exits."""
     folder = tempfile.TemporaryDirectory(prefix="hts-")
     subprocess.run(["erl", "-noinput", *MODEST, "-eval",
                     f'{{ok, _}} = compile:file("{ROOT}/tests/erlang/console", [report]), halt().'], cwd=folder.name, check=True)
@@ -56,7 +56,10 @@ class Erl:
         return line[3:]
 
     def __call__(self, expressions: str) -> str:
-        """Returns the text of the last value.  C is the node c, and A its agent."""
+        """Evaluates Erlang expressions, and returns the last value as text.
+
+        The variable C is bound to the name of the Hardtack node "c", and A to the `agent` actor on that node.
+        """
         self.begin(expressions)
         return self.result()
 
@@ -64,7 +67,7 @@ class Erl:
         return Path(self.log_path).read_text(encoding="utf-8", errors="replace")
 
     def logged_nothing(self) -> None:
-        """Checks that each report in the log has one of the expected texts."""
+        """Checks that the log has no reports, except those that contain one of the strings in `self.expected`."""
         if self.process.returncode is None:
             self("flush_log()")
         for report in re.split(r"(?m)^(?==[A-Z]+ REPORT)", self.log()):
@@ -118,7 +121,10 @@ class World:
         return Erl(self, name, [*self.flags, *flags])
 
     def node(self, name: str = "c", *args: str, port: int | str = "any", **sections: str) -> Node:
-        """Starts one of our nodes.  `sections` has more lines for each section; an underscore in its name is a space."""
+        """Starts a Hardtack node.
+
+        `sections` maps a configuration section to extra lines for it.  An underscore in its name stands for a space.
+        """
         scene = self.scene
         lines = {"node": "name = " + name,
                  "security": "cookie_file = " + scene.make_cookie(),
@@ -133,14 +139,14 @@ class World:
         return node
 
     def pair(self, *args: str, **sections: str) -> tuple[Node, Erl]:
-        """Starts the nodes c and e, and connects them."""
+        """Starts the Hardtack node "c" and the Erlang node "e", and connects them."""
         c, e = self.node("c", *args, **sections), self.erl()
         e("true = net_kernel:connect_node(C)")
         c.sees(e)
         return c, e
 
     def end_well(self) -> None:
-        """Our nodes stop, and no erl has logged anything."""
+        """Checks that the Hardtack nodes stop cleanly, and that no Erlang node has logged anything unexpected."""
         for node in self.scene.nodes:
             if not isinstance(node, Erl) and node.process.returncode is None:
                 node.stop()

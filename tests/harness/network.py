@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Network namespaces that have only loopback, so that no other test can take a test's ports.
+"""Runs each test in a network namespace with only a loopback interface, so that tests cannot take each other's ports.
 
-A namespace belongs to the calling thread, and to the threads and processes that it starts.  Making one needs root.
+Entering a namespace affects the calling thread, and the threads and processes that it then starts.  Creating one requires root.
 """
 import contextlib
 import ctypes
@@ -35,7 +35,7 @@ def _inside(namespace: int | None) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         before = _current()
         stack.callback(os.close, before)
-        _check(_libc.setns(before, CLONE_NEWNET))  # A container may permit a new namespace, but not the way back.
+        _check(_libc.setns(before, CLONE_NEWNET))  # Fail early in a container that would not let us switch back.
         _check(_libc.unshare(CLONE_NEWNET) if namespace is None else _libc.setns(namespace, CLONE_NEWNET))
         stack.callback(lambda: _check(_libc.setns(before, CLONE_NEWNET)))
         if namespace is None:
@@ -53,23 +53,27 @@ def _first_namespaces() -> tuple[int, int] | tuple[None, None]:
         return None, None
 
 
-# The second namespace lasts as long as this process.  Both are None where namespaces are not permitted.
+# MACHINE is the namespace that we started in.  LASTING is a private one that lives as long as this process.  Both are
+# None if we may not create namespaces.
 MACHINE, LASTING = _first_namespaces()
 
 
 def inside(namespace: int | None = None) -> contextlib.AbstractContextManager[None]:
-    """Runs a block in a namespace, by default in a new one.  Where that is not permitted, the block runs where it is."""
+    """Runs a `with` block in `namespace`, by default a new one.  Does nothing if we may not create namespaces."""
     return contextlib.nullcontext() if MACHINE is None else _inside(namespace)
 
 
 def outside() -> contextlib.AbstractContextManager[None]:
-    """Runs a block on the machine's own network."""
+    """Runs a `with` block on the machine's real network."""
     return inside(MACHINE)
 
 
 @functools.cache
 def install(*command: str | Path) -> str:
-    """Runs a command that downloads packages, once, and returns its output.  The status 77 skips the test."""
+    """Runs a command that downloads packages on the machine's real network, and returns its output.
+
+    A successful result is cached.  Exit status 77 skips the test.
+    """
     with outside():
         result = run(*command, cwd=ROOT, limit_s=1200)
     if result.code == 77:

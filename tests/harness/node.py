@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real hardtack processes in a private directory.
+"""Runs real hardtack processes in a private directory.
 
-Nothing here sleeps to synchronise.  A node says through --ready-fd that it is ready, and everything else is polled.
+Nothing here relies on a fixed delay.  A node reports that it is ready through --ready-fd, and we poll for everything else.
 """
 import contextlib
 import os
@@ -22,17 +22,20 @@ from .process import LIMIT_S, Result, until
 
 ROOT = Path(__file__).resolve().parents[2]
 STOP_S = 10
-# The scenes of one process share a cookie, so that tests/runner/hash_cache.py saves them its hashing.
+# All scenes in a process use the same cookie, so that tests/runner/hash_cache.py can reuse its hash.
 COOKIE = os.urandom(32).hex()
 
 
 def await_ready(launch: Callable[[int], object]) -> tuple[str, int, int] | None:
-    """launch() starts a node with this descriptor as its --ready-fd.  Returns the node's name, its port and its gateway's port."""
+    """Calls launch(fd), which must start a node with `--ready-fd fd`, and waits until the node is ready.
+
+    Returns the node's name, its port and its gateway's port (0 if it has none), or None if it did not become ready.
+    """
     read, write = os.pipe()
     with os.fdopen(read) as ready:
         with os.fdopen(write, "w"):
             launch(write)
-        waiting = select.poll()  # select() refuses the high descriptors that many scenarios at a time lead to.
+        waiting = select.poll()  # Not select(), which rejects high descriptor numbers.
         waiting.register(ready, select.POLLIN)
         line = ready.readline() if waiting.poll(2000 * LIMIT_S) else ""
     found = re.match(r"ready name=(\S+) port=(\d+)(?: gateway=(\d+))?", line)
@@ -40,7 +43,10 @@ def await_ready(launch: Callable[[int], object]) -> tuple[str, int, int] | None:
 
 
 def copy_files(folder: Path, to: Path) -> None:
-    """Copies a failed test's folder without its sockets and pipes.  A file may vanish meanwhile, if its processes still run."""
+    """Copies a failed test's folder, except for sockets and pipes.
+
+    Errors are ignored, because processes that are still running may delete files during the copy.
+    """
     def special(directory: str, names: list[str]) -> list[str]:
         return [name for name in names if (path := Path(directory, name)).is_socket() or path.is_fifo()]
 
@@ -49,17 +55,20 @@ def copy_files(folder: Path, to: Path) -> None:
 
 
 class Scene:
-    """A private directory, and the processes that were started in it.  They all end with the scene."""
+    """The environment of one scenario: a private directory and the processes started in it.
+
+    Leaving the `with` block kills the processes and deletes the directory.
+    """
 
     def __init__(self, build: str | Path) -> None:
         self.cleanups: list[Callable[[], object]] = []
-        self.nodes: list[Any] = []  # Each has a name, log() and end().
+        self.nodes: list[Any] = []  # anything with a name, log() and end()
         self.processes: list[subprocess.Popen[Any]] = []
-        self.note = ""  # `pytest -s` shows it.
-        self.skipped: list[str] = []  # Each says why a part of the scenario was left out.
+        self.note = ""  # printed after the scenario; visible with `pytest -s`
+        self.skipped: list[str] = []  # the reasons why parts of the scenario were skipped
         self.build = os.path.abspath(build)
         self.program = os.path.join(self.build, "bin", "hardtack")
-        self.dir = tempfile.mkdtemp(prefix="hts-", dir="/tmp")  # The path of a Unix socket must be short.
+        self.dir = tempfile.mkdtemp(prefix="hts-", dir="/tmp")  # keeps the paths of Unix sockets short enough
         self.cookie = self.path("cookie")
         self.env = {k: v for k, v in os.environ.items() if not k.startswith(("HARDTACK", "XDG_"))}
         self.env.update(HOME=self.dir, XDG_RUNTIME_DIR=self.dir)
@@ -75,7 +84,7 @@ class Scene:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def stop_nodes(self) -> None:
-        """Gives the nodes a short time to end by themselves.  Only then do they report leaks, and write their counts of lines."""
+        """Sends SIGTERM to the nodes and waits briefly.  A killed node would neither report leaks nor write coverage data."""
         processes = [node.process for node in self.nodes if isinstance(node, Node) and hasattr(node, "process")]
         for process in processes:
             process.send_signal(signal.SIGCONT)
@@ -99,9 +108,10 @@ class Scene:
         return path
 
     def reserve_port(self) -> int:
-        """Returns a port that the system gives to nobody else, but on which a server can listen, also after a restart.
+        """Reserves a port until the scene ends.  A server can listen on it, even after a restart, but the kernel will not assign it to
+        anyone else.
 
-        It is held on all addresses, because a node cannot listen if a socket has its port on any one of them.
+        The port is reserved on all addresses, because a node cannot listen if the port is taken on any one of them.
         """
         holder = socket.socket(socket.AF_INET6 if socket.has_dualstack_ipv6() else socket.AF_INET)
         self.cleanups.append(holder.close)
@@ -112,9 +122,10 @@ class Scene:
         return int(holder.getsockname()[1])
 
     def spawn(self, *command: object, log: str | None = None, **options: Any) -> subprocess.Popen[Any]:
-        """Starts a process that is killed at the end.  Its output is added to the file `log`; the options are Popen's.
+        """Starts a process that is killed when the scene ends.
 
-        The process stays in our process group, so that Ctrl-C and `timeout` reach it.
+        Its output is appended to the file `log`, and `options` are passed to Popen.  The process stays in our process group, so that
+        Ctrl-C and `timeout` reach it.
         """
         with open(self.path(log), "ab") if log else contextlib.nullcontext() as file:
             usual: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, "cwd": self.dir, "env": self.env}
@@ -125,7 +136,7 @@ class Scene:
 
     def run(self, *args: object, code: int | None = 0, limit: float = LIMIT_S, stdin: bytes | None = None,
             env: Mapping[str, str] | None = None) -> Result:
-        """Runs a command of the program, which must end with that status unless `code` is None."""
+        """Runs `hardtack` with these arguments, and checks that it exits with status `code`, unless that is None."""
         done = subprocess.run([self.program, *map(str, args)], input=stdin, stdin=subprocess.DEVNULL if stdin is None else None,
                               capture_output=True, timeout=limit, cwd=self.dir, env={**self.env, **(env or {})}, check=False)
         result = Result(done.returncode, done.stdout, done.stderr.decode(errors="replace"))
@@ -157,7 +168,7 @@ class Node:
         self.port = self.gateway = 0
         self.socket, self.log_path = scene.path(name + ".sock"), scene.path(name + ".log")
         self.program = scene.program
-        self.prefix: list[str] = []  # These words come before the command, as in `ip netns exec NAME`.
+        self.prefix: list[str] = []  # a wrapper for the command, such as `ip netns exec NAME`
 
     def command(self, *args: object, port: int | str | None = "any", config: str | None = None) -> list[str]:
         command = [*self.prefix, self.program, "start", "--name", self.name, "--hostname", "test", "--socket", self.socket]
@@ -169,7 +180,7 @@ class Node:
         return [*command, *map(str, args)]
 
     def start(self, *args: object, log: int | None = None, **options: Any) -> None:
-        """`log` is a descriptor that takes the place of the node's log file."""
+        """Starts the node and waits until it is ready.  If the descriptor `log` is given, it receives the node's stderr."""
         def launch(ready: int) -> None:
             self.process = self.scene.spawn(*self.command(*args, "--ready-fd", ready, **options), log=self.log_path,
                                             pass_fds=[ready], **({"stderr": log} if log else {}))
@@ -190,7 +201,7 @@ class Node:
         return f"127.0.0.1:{self.port}"
 
     def signal(self, number: int) -> None:
-        """After SIGSTOP it waits until all threads stand still, because one of them could otherwise answer the next request."""
+        """Sends a signal.  After SIGSTOP, waits until all threads have stopped, or one could still answer the next request."""
         self.process.send_signal(number)
         if number == signal.SIGSTOP and self.process.returncode is None:
             until(f"{self.name} stands still",
@@ -211,15 +222,15 @@ class Node:
         self.wait()
 
     def end(self) -> None:
-        """Kills the node if it runs."""
+        """Kills the node if it is running."""
         if hasattr(self, "process"):
             self.process.kill()
             self.process.wait()
 
     def run(self, command: str, *args: object, **options: Any) -> Result:
-        """Runs a command of the program against this node, over its socket."""
+        """Runs a `hardtack` command against this node, through its Unix socket."""
         head: list[object] = [command]
-        if command in ("kv", "raft", "entities", "jobs"):  # Their commands have two words.
+        if command in ("kv", "raft", "entities", "jobs"):  # These have subcommands, which must precede the options.
             head, args = [command, args[0]], args[1:]
         if "-t" not in args:
             head += ["-t", f"{LIMIT_S // 2}s"]
@@ -229,7 +240,10 @@ class Node:
         return next(m["value"] for m in self.run("status", "--json").json()["metrics"] if m["name"] == name)
 
     def peers(self) -> dict[str, Any]:
-        """Returns the rows of the connected nodes that are no clients.  It waits while one is syncing, which would count as gone."""
+        """Returns the rows of `hardtack nodes` for the connected peers, by name, leaving out clients.
+
+        Waits while any peer is still syncing, since that peer would otherwise look disconnected.
+        """
         rows: list[Any] = []
 
         def settled() -> bool:

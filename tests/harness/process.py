@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs commands and servers, leaves none of them behind, and waits for conditions."""
+"""Runs commands and servers without leaving processes behind, and polls for conditions."""
 import contextlib
 import json
 import os
@@ -18,7 +18,7 @@ from .checks import Failed, Skipped, TimedOut
 T = TypeVar("T")
 Command = Sequence[str | Path]
 
-LIMIT_S = 60  # It allows for a machine that does much else; only a failure takes so long.
+LIMIT_S = 60  # Generous enough for a busy machine.  Only a failing test waits this long.
 ENVIRONMENT = {name: value for name, value in os.environ.items()
                if not name.startswith(("HARDTACK_", "MAKE", "MFLAGS"))} | {"LC_ALL": "C"}
 
@@ -50,7 +50,7 @@ class Result:
 
 
 def find_program(name: str, *folders: str | Path) -> str:
-    """Returns the path of a program that is installed or in one of the folders.  Without it the test is skipped."""
+    """Looks for a program in `folders`, PATH and /usr/sbin, and returns its path.  Skips the test if it is missing."""
     program = shutil.which(name, path=os.pathsep.join([*map(str, folders), os.environ["PATH"], "/usr/sbin"]))
     if program is None:
         raise Skipped(name + " is not installed")
@@ -58,7 +58,7 @@ def find_program(name: str, *folders: str | Path) -> str:
 
 
 def start(command: Command, env: Mapping[str, str] | None = None, **options: Any) -> subprocess.Popen[bytes]:
-    """Starts a process in a process group of its own.  The caller gives it to end()."""
+    """Starts a process in its own process group.  The caller must pass it to end() later."""
     with _lock:
         if _interrupted.is_set():
             raise Failed("interrupted")
@@ -74,7 +74,7 @@ def _signal(process: subprocess.Popen[bytes], number: int) -> None:
 
 
 def end(process: subprocess.Popen[bytes]) -> None:
-    """Asks first, because a script can then end the processes that it has started."""
+    """Ends a process and its group.  SIGTERM comes before SIGKILL, so that a script can stop its own children."""
     _signal(process, signal.SIGTERM)
     try:
         process.wait(30)
@@ -86,7 +86,7 @@ def end(process: subprocess.Popen[bytes]) -> None:
 
 
 def interrupt() -> None:
-    """Asks every process to end, and lets no further one start."""
+    """Sends SIGTERM to every process that start() has started, and makes later calls to start() fail."""
     with _lock:
         _interrupted.set()
         for process in _running:
@@ -113,7 +113,7 @@ def must(*command: str | Path, stdin: bytes = b"", cwd: Path | None = None) -> R
 
 
 def until(what: str, attempt: Callable[[], T | None], limit: float = 2 * LIMIT_S, pause: float = 0.02) -> T:
-    """Returns the first result of attempt() that is true."""
+    """Polls attempt() until it returns a true value, and returns that value.  Raises TimedOut after `limit` seconds."""
     deadline = time.monotonic() + limit
     while not (value := attempt()):
         if _interrupted.wait(pause) or time.monotonic() > deadline:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What can stand before a node's port: a TCP proxy that causes faults, and nginx."""
+"""Proxies to put in front of a node: a TCP proxy that injects faults, and nginx."""
 import contextlib
 import os
 import socket
@@ -19,7 +19,7 @@ def _shut(sockets: Iterable[socket.socket]) -> None:
 
 
 class Proxy:
-    """Passes connections on to `port` of the loopback address.  It keeps what it has read for `delay_s` seconds."""
+    """Forwards TCP connections to `port` on the loopback address, delaying each chunk of data by `delay_s` seconds."""
 
     def __init__(self, scene: Scene, port: int, delay_s: float = 0) -> None:
         self.port, self.delay_s = port, delay_s
@@ -32,11 +32,11 @@ class Proxy:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def cut(self) -> None:
-        """Ends the present connections, and lets new ones pass."""
+        """Closes the current connections.  New ones are still accepted."""
         _shut(list(self.sockets))
 
     def hold(self, holds: bool) -> None:
-        """While the proxy holds, it passes nothing on and loses nothing, like a cable that is pulled."""
+        """Pauses or resumes forwarding.  No data is lost during a pause, as when a cable is briefly unplugged."""
         (self.is_open.clear if holds else self.is_open.set)()
 
     def _accept(self) -> None:
@@ -66,14 +66,14 @@ class Proxy:
 
 
 def start_nginx(scene: Scene, http: str, main: str = "master_process off;") -> int:
-    """Starts nginx with these lines in its block `http`, in which PORT stands for the port.  Returns that port."""
+    """Starts nginx on a free port, and returns the port.  `http` is the body of its http block, with PORT as a placeholder."""
     port = scene.reserve_port()
     name = scene.path(f"nginx-{port}")
     folders = " ".join(f"{kind}_temp_path {name};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     config = scene.write(name + ".conf", f"daemon off; pid {name}.pid; {main} events {{}}\n"
                                          f"http {{ access_log off; {folders}\n{http.replace('PORT', str(port))}}}\n")
     nginx = scene.spawn(find_program("nginx"), "-e", name + ".log", "-c", config)
-    scene.cleanups[:0] = [nginx.terminate, nginx.wait]  # A master that is killed would leave its workers behind.
+    scene.cleanups[:0] = [nginx.terminate, nginx.wait]  # SIGKILL would leave the master's workers behind.
     until("nginx listens", lambda: os.path.exists(name + ".pid") or nginx.poll() is not None)
     equal(nginx.poll(), None, "the exit status of nginx")
     return port

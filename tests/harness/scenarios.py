@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Marks functions as scenarios, and finds the scenarios of a file.  tests/runner gives them to pytest."""
+"""Marks functions as scenarios (tests that run real processes), and finds them again for tests/runner."""
 import importlib
 import sys
 from collections.abc import Callable
@@ -17,8 +17,8 @@ Function = TypeVar("Function", bound=Callable[..., object])
 class Scenario:
     name: str
     play: Callable[[Scene], object]
-    source: Callable[..., object]  # The scenario counts as changed when this function has changed.
-    stage: str | None = None  # It is "test", "ci" or "release", unless tests/runner/stages.py decides.
+    source: Callable[..., object]  # --changed selects the scenario if this function has changed.
+    stage: str | None = None  # "test", "ci" or "release"; None lets tests/runner/stages.py decide
 
 
 def add_scenario(module: str, scenario: Scenario) -> None:
@@ -26,7 +26,7 @@ def add_scenario(module: str, scenario: Scenario) -> None:
 
 
 def named_scenario(name: str, *arguments: object) -> Callable[[Function], Function]:
-    """Makes a function a scenario with this name.  The function is called with a scene and these arguments."""
+    """Registers a function as the scenario `name`.  It will be called with a Scene, followed by `arguments`."""
     def register(function: Function) -> Function:
         add_scenario(function.__module__, Scenario(name, lambda scene: function(scene, *arguments), function))
         return function
@@ -34,15 +34,15 @@ def named_scenario(name: str, *arguments: object) -> Callable[[Function], Functi
 
 
 def scenario(function: Function) -> Function:
-    """Makes a function a scenario with the function's name.  The function is called with a scene."""
+    """Registers a function as a scenario under its own name.  It will be called with a Scene."""
     return named_scenario(function.__name__)(function)
 
 
 def scenarios_of(file: str | Path) -> dict[str, Scenario]:
-    """Imports a file such as "tests/chat/scenes.py", and returns its scenarios.
+    """Imports a file such as "tests/chat/scenes.py", and returns its scenarios by name.
 
-    The file imports its neighbours by their plain names.  Some names stand in several folders, so the modules of
-    other folders are put aside meanwhile.
+    The file imports other modules in its folder by their bare names.  Some names occur in several folders, so any clashing modules are
+    removed from sys.modules during the import.
     """
     path = ROOT / file
     others = {neighbour.stem: sys.modules.pop(neighbour.stem) for neighbour in path.parent.glob("*.py")

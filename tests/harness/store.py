@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A store on real nodes, and networks whose cables can be pulled."""
+"""Runs a key-value store on real nodes, over networks that a test can partition."""
 import os
 import random
 import subprocess
@@ -21,15 +21,15 @@ def ip(*args: str, check: bool = True) -> None:
 
 
 class Bridge:
-    """Network namespaces on one cable, on which this process has the address number 254."""
+    """A Linux bridge that connects network namespaces in a /24 subnet.  The test process has the address .254."""
 
     def __init__(self, scene: Scene) -> None:
-        """The kernel gives a name to only one device, so no other scene of this machine gets the same subnet."""
+        """Picks a free subnet.  The bridge is named after it and device names are unique, so no other scene can pick it too."""
         self.scene = scene
         for subnet in random.sample(range(256), 256):
             self.name, self.net = f"htb{subnet}", f"10.214.{subnet}."
             try:
-                # Without a hardware address of its own, a bridge changes its address as namespaces join it.
+                # Set a MAC address, or the bridge would change its address as namespaces join it.
                 ip("link", "add", self.name, "address", self.mac(254), "up", "type", "bridge")
                 break
             except Skipped as error:
@@ -39,7 +39,7 @@ class Bridge:
             raise Failed("the bridges htb0 to htb255 all exist")
         scene.cleanups.append(lambda: ip("link", "del", self.name, check=False))
         ip("addr", "add", self.address(254) + "/24", "dev", self.name)
-        self.stem = "ht" + os.urandom(4).hex()  # The kernel deletes the devices of a namespace late, so no name is used twice.
+        self.stem = "ht" + os.urandom(4).hex()  # Never reuse a name: the kernel deletes a namespace's devices lazily.
 
     def address(self, number: int) -> str:
         return f"{self.net}{number}"
@@ -49,7 +49,7 @@ class Bridge:
         return f"02:00:00:00:01:{number:02x}"
 
     def machine(self, number: int) -> list[str]:
-        """Makes a namespace, and returns the words that come before a command that runs in it."""
+        """Creates a namespace on the bridge, and returns the command prefix that runs a program in it."""
         space = f"{self.stem}-{number}"
         self.scene.cleanups.append(lambda: ip("netns", "del", space, check=False))
         ip("netns", "add", space)
@@ -62,17 +62,17 @@ class Bridge:
 
 
 class Network:
-    """The nodes dial each other directly, so no cable can be cut."""
+    """The simplest network: nodes dial each other directly, so it cannot be partitioned."""
 
     def prepare(self, index: int) -> list[str]:
-        """Returns the words that come before a node's command."""
+        """Sets up the network for a node, and returns the prefix for its command."""
         return []
 
     def host(self, index: int) -> str:
         return "127.0.0.1"
 
     def dial(self, index: int, others: Mapping[int, Node]) -> list[str]:
-        """Returns the addresses that a node dials."""
+        """Returns the addresses that the node `index` should dial."""
         return [node.address() for node in others.values()]
 
     def cut(self, a: int, b: int, cut: bool) -> None:
@@ -80,7 +80,7 @@ class Network:
 
 
 class Proxies(Network):
-    """Every pair of nodes has a proxy as its cable, and the later node dials through it."""
+    """Puts a proxy between each pair of nodes.  The node with the higher index dials, and cut() pauses the proxy."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
@@ -97,7 +97,10 @@ class Proxies(Network):
 
 
 class Namespaces(Network):
-    """Each node has a network namespace on one bridge.  A wrong hardware address cuts a cable: what is sent is lost silently."""
+    """Gives each node its own network namespace on one bridge.
+
+    cut() installs a wrong MAC address for the peer, so that packets are lost silently.
+    """
 
     def __init__(self, scene: Scene) -> None:
         self.bridge = Bridge(scene)
@@ -124,12 +127,12 @@ class Namespaces(Network):
 
 
 class Store:
-    """The nodes 1, 2 and so on, with a member each."""
+    """A cluster of nodes numbered from 1, each of which is a member of the store."""
     options: Sequence[str] = FAST
 
     def __init__(self, scene: Scene, size: int = 3, network: Network | None = None,
                  directories: Mapping[int, str] | None = None, settings: str = "") -> None:
-        """`settings` has more lines of [kv]."""
+        """Starts `size` nodes and makes them members.  `settings` holds extra lines for the [kv] section."""
         self.scene = scene
         self.config = scene.write("store.conf", f"[node]\nname = overridden\n[security]\ncookie_file = {scene.make_cookie()}\n"
                                                 f"[kv]\n{settings}")
@@ -153,7 +156,7 @@ class Store:
         return args
 
     def start(self, index: int) -> None:
-        """A node that starts again gets the port that it had, because the others dial it there."""
+        """Starts or restarts a node.  A restarted node keeps its port, because the others still dial it."""
         prefix, args = self.network.prepare(index), self.arguments(index)
         if index in self.nodes:
             self.nodes[index].start(*args, port=self.nodes[index].port, config=self.config)
@@ -176,7 +179,7 @@ class Store:
         return result.json() if result.ok else None
 
     def leader(self, but: Collection[int] = ()) -> int:
-        """Returns the index of the node that leads in the highest term."""
+        """Waits for a leader outside `but`, and returns its index.  If several nodes claim to lead, the highest term wins."""
         def look() -> int | None:
             rows = [(s["term"], i) for i in self.running() if i not in but and (s := self.status(i)) and s["role"] == "leader"]
             return max(rows)[1] if rows else None
@@ -187,7 +190,7 @@ class Store:
         return next(index for index in self.running() if index != leader)
 
     def write(self, via: int) -> None:
-        """Waits until the store takes writes again."""
+        """Waits until the store accepts a write through the node `via`."""
         self.nodes[via].run("kv", "put", "probe", "x", "-t", "50s")
 
     def isolate(self, index: int, cut: bool) -> None:
@@ -199,7 +202,7 @@ class Store:
         self.nodes[index].kill()
 
     def same_everywhere(self) -> None:
-        """Checks that all nodes have applied the same entries, and hold the same keys."""
+        """Waits until all running nodes have applied the same entries, and checks that their keys have the same revisions."""
         def look() -> bool:
             rows = [self.status(index) for index in self.running()]
             return all(rows) and len({(s["applied_index"], s["revision"], s["keys"], s["bytes"]) for s in rows}) == 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A WebSocket and HTTP client for the gateway.  It is our own, so that it can also do what a client must not."""
+"""A WebSocket and HTTP client for testing the gateway.  We use our own so that tests can violate the protocol."""
 import base64
 import contextlib
 import hashlib
@@ -20,7 +20,7 @@ CONTINUE, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 
 
 class Closed(Exception):
-    """The other side closed; code is None if it just hung up."""
+    """The server closed the connection.  `code` is None if it did not send a close code."""
 
     def __init__(self, code: int | None = None, reason: str = "") -> None:
         super().__init__(f"closed {code} {reason}")
@@ -136,7 +136,7 @@ class WebSocket:
     # ---- messages
 
     def send(self, whole: Any = None, **fields: object) -> None:
-        """Sends a message, or its fields; from_ stands for `from`."""
+        """Sends the message `whole`, or builds one from `fields`.  Write `from_` for the field "from"."""
         message = {k.rstrip("_"): v for k, v in fields.items()} if whole is None else whole
         if self.protocol == "hardtack.pb.v1":
             self.frame(BINARY, encode(message))
@@ -148,12 +148,12 @@ class WebSocket:
         return decode(data) if self.protocol == "hardtack.pb.v1" else json.loads(data)
 
     def ask(self, whole: Any = None, **fields: object) -> Any:
-        """Sends a message, and returns the next message that comes."""
+        """Sends a message, and returns the next one received."""
         self.send(whole, **fields)
         return self.get()
 
     def silent(self, seconds: float = 0.3) -> Any:
-        """Returns None if nothing comes for so long, and else the message."""
+        """Returns the next message, or None if none arrives within `seconds`."""
         with contextlib.suppress(TimeoutError):
             return self.get(seconds)
         return None
@@ -168,7 +168,7 @@ class WebSocket:
         self.sock.close()
 
 
-# ---- protobuf: addons/gateway/gateway.proto, as it is written
+# ---- protobuf: a minimal codec for addons/gateway/gateway.proto
 
 NAMES = ["type", "to", "from", "msg_id", "method", "text", "bytes", "message",
          "json", "timeout_ms", "all", "members", "token", "resume", "received",
@@ -241,7 +241,7 @@ def decode(data: bytes) -> dict[str, Any]:
 
 def request(port: int, method: str, path: str, body: Any = None,
             headers: Mapping[str, str] | None = None) -> tuple[int, dict[str, str], Any]:
-    """Returns the status, the headers, and the body, which is parsed if it is JSON."""
+    """Makes an HTTP request, and returns the response's status, headers and body.  A JSON body is parsed."""
     connection = http.client.HTTPConnection("localhost", port, timeout=LIMIT_S)
     try:
         if body is not None and not isinstance(body, (str, bytes)):

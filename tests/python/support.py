@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of the Python package share: one event loop, a cookie, nodes and processes."""
+"""Shared helpers for the Python package's tests: an event loop, a cookie, and ways to start nodes and processes."""
 
 import asyncio
 import atexit
@@ -20,14 +20,14 @@ import unittest
 
 import hardtack
 
-# Tests replace a program's source several times in a second, and Python would take its cached code as current.
+# Tests rewrite a program several times within a second, so Python could mistake stale bytecode for current.
 os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("HT_BUILD", ROOT / "build/debug")).resolve()
 CLI = str(BUILD / "bin/hardtack")
-PATIENCE = int(os.environ.get("HT_PATIENCE", "60"))  # seconds; no test depends on being faster
+PATIENCE = int(os.environ.get("HT_PATIENCE", "60"))  # seconds to wait before a test fails
 
 _folder = tempfile.TemporaryDirectory(prefix="ht-python-")
 FOLDER = pathlib.Path(_folder.name)
@@ -40,7 +40,7 @@ logging.getLogger("hardtack").addHandler(logging.NullHandler())
 
 
 def settings(**more):
-    """The keywords of a node that listens on a free port of the loopback interface."""
+    """Returns keyword arguments for a node that listens on a free loopback port."""
     return {
         "name": f"n{next(_numbers)}",
         "hostname": "localhost",
@@ -71,9 +71,10 @@ async def until(condition):
 
 
 async def run(*command, stream=None, **options):
-    """Returns a command's status, and one of its streams: "stdout" if it has succeeded, and otherwise "stderr".
+    """Runs a command, and returns its exit status and its stdout, or its stderr if it failed.
 
-    `stream` chooses another one, or "both" for all of stdout and then all of stderr.  Both are printed, so a failed test shows them.
+    Set `stream` to "stdout" or "stderr" to override that choice, or to "both" for stdout followed by stderr.  Both streams are always
+    printed, so that a failed test shows them.
     """
     process = await asyncio.create_subprocess_exec(
         *map(str, command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options
@@ -108,7 +109,7 @@ def _drive(function, seconds=2 * PATIENCE):
 
 
 class Case(unittest.TestCase):
-    """Its tests may be coroutines."""
+    """A TestCase whose test methods may be coroutines."""
 
     seconds = 2 * PATIENCE
 
@@ -137,7 +138,7 @@ class Case(unittest.TestCase):
         return process
 
     async def script(self, text, *args, **options):
-        """Starts a Python program, in which SETTINGS has the keywords for a node."""
+        """Starts `text` as a Python program, in which SETTINGS is predefined as the keyword arguments for a node."""
         path = folder() / "program.py"
         head = f"import asyncio, os, sys, time, hardtack\nSETTINGS = {settings(**options.pop('settings', {}))!r}\n"
         path.write_text(head + inspect.cleandoc(text) + "\n")
@@ -149,7 +150,7 @@ class Case(unittest.TestCase):
 
 
 class Pair(Case):
-    """Its tests share two connected nodes, `server` and `client`."""
+    """A Case whose tests share two connected nodes, `server` and `client`."""
 
     @classmethod
     def server_settings(cls):

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The plugins that teach pytest our tests.  They work with pytest 7.2 and later, and use xdist and pytest-timeout if those are there."""
+"""The pytest plugins that find and run our tests.  They need pytest 7.2 or later, and use xdist and pytest-timeout if installed."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Chooses the build that is tested, and brings it up to date first, so that no test runs yesterday's code."""
+"""Selects the build to test, and runs make first, so that no test runs stale code."""
 import os
 import re
 import signal
@@ -11,7 +11,8 @@ import pytest
 from harness import ROOT
 
 USUAL = "build/debug"
-# These tests need more than `make tests` builds.  That takes minutes, so it is built only if the command line names them.
+# Extra make targets for tests that need more than `make tests`.  They take minutes to build, so they are built only if
+# the command line names the test.
 FURTHER_GOALS = {"tests/grpc/go_peers.py": "build/grpc-tools/h2spec", "tests/otel": "build/otel/collector",
                  "tests/python/test_install.py": "wheel"}
 
@@ -21,7 +22,7 @@ def build() -> Path:
 
 
 def build_name() -> str:
-    """Returns the folder as make's variable BUILD names it."""
+    """Returns the build folder in the form that make's BUILD variable expects."""
     return str(build().relative_to(ROOT) if build().is_relative_to(ROOT) else build())
 
 
@@ -42,21 +43,21 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_cmdline_main(config: pytest.Config) -> None:
     os.environ["HT_BUILD"] = os.path.normpath(ROOT / config.option.build)
     sys.path.insert(0, str(build() / "python"))
-    # The options of a make that has started pytest must not reach the makes that tests start.
+    # If make started pytest, keep its options from leaking into any make that a test runs.
     for name in "MAKEFLAGS", "MFLAGS", "MAKELEVEL":
         os.environ.pop(name, None)
-    # A shell's background job ignores Ctrl-C, and the programs under test would inherit that.
+    # A shell's background job ignores SIGINT.  Restore the handler, or the programs under test would ignore it too.
     if not is_worker(config):
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def goals(config: pytest.Config) -> list[str]:
-    """Tests in C need only their own programs, which saves minutes in a new checkout."""
+    """Returns the make targets for the selected tests.  Building only the named C tests saves minutes in a new checkout."""
     paths = [(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args]
     if all(path.suffix == ".c" and path.name.startswith("test_") and path.is_file() for path in paths):
         return [f"{build_name()}/{path.relative_to(ROOT).with_suffix('')}" for path in paths]
     if all(path.is_relative_to(ROOT / "tests/threads") for path in paths):
-        return [f"{build_name()}/flags"]  # They build their own programs.
+        return [f"{build_name()}/flags"]  # These tests build their own programs.
     return ["tests", *(goal for path, goal in FURTHER_GOALS.items() if ROOT / path in paths)]
 
 

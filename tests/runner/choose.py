@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The options --changed, --count and --seed, and the way in which tests are shared among xdist's workers."""
+"""Adds the --changed, --count and --seed options, and distributes tests among xdist's workers."""
 import inspect
 import re
 
@@ -45,23 +45,26 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             raise pytest.UsageError(f"--changed needs a git checkout, and takes a commit: {error}") from None
         chosen = [item for item in chosen if (lines := changed.get(str(item.path.relative_to(ROOT)))) and lines & set(lines_of(item))]
     if config.option.lf:
-        # pytest would run all tests if none of the failed ones existed any more.
+        # Filter here, because pytest would run every test if none of the failed ones still existed.
         failed = config.cache.get(LAST_FAILED, {})
         chosen = [item for item in chosen if any(node.nodeid in failed for node in item.listchain())]
     config.hook.pytest_deselected(items=list(set(items) - set(chosen)))
-    # A script may run for minutes, and should not begin when all else is done.
+    # Start scripts first.  They can take minutes, and would otherwise hold up the end of the run.
     items[:] = sorted(chosen, key=lambda item: item.path.suffix not in ("", ".sh"))
 
 
 def copy_of(item: pytest.Item, number: int) -> pytest.Item:
-    """A function of Python must keep its name, and pytest has no public way to give it another id."""
+    """Copies a test for --count, with a new id.
+
+    A Python test function must keep its name, and pytest has no public API to change only the id.
+    """
     if isinstance(item, pytest.Function):
         given = {"callspec": getattr(item, "callspec", None), "fixtureinfo": item._fixtureinfo, "originalname": item.originalname}
     else:
         given = {"subject": item.subject}
     copy, suffix = type(item).from_parent(item.parent, name=item.name, **given), f" (run {number})"
     copy.own_markers = item.own_markers
-    if hasattr(copy, "_id"):  # It exists since pytest 9.2.
+    if hasattr(copy, "_id"):  # pytest 9.2 and later
         copy._id = item.parent.id.child(item.name + suffix)
     else:
         copy._nodeid += suffix
@@ -88,10 +91,10 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> object:
     from xdist.scheduler import LoadScopeScheduling
 
     class OneAtATime(LoadScopeScheduling):
-        """xdist would hand out hundreds of neighbours at once, but a test takes between a millisecond and minutes."""
+        """Hands out tests singly.  xdist's batches of hundreds balance badly when a test takes from a millisecond to minutes."""
 
         def _split_scope(self, nodeid: str) -> str:
-            # The tests of a class share its nodes.
+            # The tests of a class share running nodes, so keep them on one worker.
             return nodeid.rpartition("::")[0] if nodeid.count("::") > 1 and config.option.count == 1 else nodeid
 
     return OneAtATime(config, log)

@@ -15,7 +15,7 @@ from harness.node import copy_files
 from .build import USUAL, build, build_name
 from .choose import plain_id
 
-# These variables change what a test does.
+# The environment variables that affect a test, and so belong in the command that repeats it.
 SETTINGS = re.compile(r"HT_(?!BUILD$|KEEP$)\w+|(SIM|FUZZ|SOAK|JSON)_\w+|RESTARTS|UPGRADES|CONNECTIONS|LD_PRELOAD|ASAN_OPTIONS|PYTHONMALLOC")
 FILES_BEFORE = pytest.StashKey[set[Path]]()
 
@@ -68,6 +68,6 @@ def encodable(value: object) -> object:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_report_to_serializable() -> Iterator[None]:
-    """Some tests log lone surrogates, and a worker of xdist would crash when it sends their report."""
+    """Escapes lone surrogates in a report.  Some tests log them, and they would crash the xdist worker that sends it."""
     outcome = yield
     outcome.force_result(encodable(outcome.get_result()))

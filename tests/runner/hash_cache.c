@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hash_cache.c - replaces libsodium's crypto_pwhash() with a function that
- * keeps each result in the folder $HT_HASH_CACHE.  hash_cache.py preloads it.
- *
- * The results are the real ones, so a process without this library still
- * connects to those that have it. */
+/* hash_cache.c - replaces libsodium's crypto_pwhash() with a version that
+ * caches its results in the folder $HT_HASH_CACHE.  hash_cache.py preloads it.
+ * The results are the real hashes, so processes with and without this library
+ * can connect to each other. */
 #include <fcntl.h>
 #include <limits.h>
 #include <sodium.h>
@@ -12,8 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A file that another process has not written yet is too short, and counts as
- * missing. */
+/* Reads a cached key.  A file that another process is still writing is too
+ * short, and is treated as a cache miss. */
 static bool load(const char *path, unsigned char *key, size_t len)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lets the nodes of the tests hash each cookie only once, by preloading hash_cache.c.
+"""Preloads hash_cache.c into the nodes under test, so that each cookie is hashed only once.
 
-Argon2id would otherwise take half of a scenario's processor time.  A build with a sanitizer does not have that library.
+Argon2id would otherwise take half of a scenario's CPU time.  Sanitizer builds do not include the library.
 """
 import os
 import re
@@ -15,8 +15,8 @@ import pytest
 from .build import build
 
 LIBRARY = pytest.StashKey[Path]()
-# These tests run the product exactly as its users do.  They look at its keys, memory, descriptors or libraries, or have a sanitizer.
-# The seeds of tests/threads must repeat outside of pytest.
+# These tests run without the library, exactly as users run the product.  They inspect its keys, memory, descriptors or
+# libraries, or use a sanitizer.  The seeds of tests/threads must also be reproducible outside pytest.
 WITHOUT = re.compile(r"\.cc?::|^scripts/|^tests/threads/|^tests/system/(test_|soak|host_|container_|manual_)|test_install|"
                      r"::.*(cookie|secret|memory|descriptor|sanitizer|while_starting|demo)")
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two kinds of test that pytest does not know: a program, and a scenario on real processes."""
+"""Defines two new kinds of pytest item: a test program, and a scenario that runs real processes."""
 import functools
 import inspect
 import os
@@ -18,19 +18,22 @@ from harness.scenarios import Scenario
 from .build import build, build_name, is_built_with
 from .failures import keep, kept_folder
 
-# A test of cmocka prints its reason between these two marks.
+# Matches the reason for a skip: what a cmocka test prints between RUN and SKIPPED, or a line that starts with "skip".
 SKIP = re.compile(r"^\[ RUN      \] (.*\n(?:[^\[\n].*\n)*)\[  SKIPPED \]|^(skip\b.*)", re.MULTILINE)
 CRASHES = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGFPE, -signal.SIGILL, -signal.SIGABRT}
 
 
 @dataclass(frozen=True)
 class Program:
-    """A test that passes with the status 0, and is skipped with 77.  A line that begins with "skip" reports a skipped part."""
+    """A command that is run as a test.  Exit status 0 passes the test, and 77 skips it.
+
+    The command can report that it skipped a part by printing a line that starts with "skip".
+    """
     command: list[str]
     env: Mapping[str, str] = field(default_factory=dict)
-    installs: str = ""  # This command downloads the packages that the program needs.
-    defined: int = 0  # If HT_TEST chooses one test, this is the number of tests that were found in the program's source.
-    lines: range = range(0)  # The test stands on these lines of its file.
+    installs: str = ""  # a command that downloads the packages that the program needs
+    defined: int = 0  # the number of tests found in the source, to compare with the program's own count; 0 to skip that check
+    lines: range = range(0)  # the test's lines in its source file
 
 
 class Test(pytest.Item):
@@ -48,7 +51,7 @@ class Test(pytest.Item):
             raise pytest.skip.Exception(str(reason), _use_item_location=True) from None
 
     def repr_failure(self, excinfo, style=None):
-        """Leaves out the frames of pytest and of this file."""
+        """Formats a failure without the stack frames of pytest and of this file."""
         own = [entry for entry in excinfo.traceback if Path(entry.path).is_relative_to(ROOT) and "site-packages" not in str(entry.path)]
         if not (frames := [entry for entry in own if Path(entry.path) != Path(__file__)]):
             return excinfo.exconly()
@@ -61,7 +64,7 @@ class ProgramTest(Test):
         return self.subject.lines
 
     def execute(self) -> tuple[int, str]:
-        """Returns the status, and the log of both streams.  The log is also printed, so `pytest -s` shows it at once."""
+        """Runs the program, and returns its exit status and combined output.  Also echoes the output, for `pytest -s`."""
         env = {**os.environ, "BUILD": build_name(), "HT_KEEP": str(kept_folder(self)), **self.subject.env}
         log = ""
         with subprocess.Popen(self.subject.command, env=env, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -72,7 +75,7 @@ class ProgramTest(Test):
                     log += line
                 return process.wait(), log
             except BaseException:
-                # A script gets the time to end the processes that it has started.
+                # Send SIGTERM first, so that a script can stop its own children.
                 process.terminate()
                 try:
                     process.wait(30)
@@ -88,7 +91,8 @@ class ProgramTest(Test):
         skips = [" ".join(text.split()) for found in SKIP.findall(log) for text in found if text]
         if status not in (0, 77) or "[  FAILED  ]" in log:
             how = f"has died of {signal.Signals(-status).name}" if status < 0 else f"has ended with the status {status}"
-            # The summary of a run shows only the first line of each failure, and a race may not come again.
+            # Put the sanitizer's finding in the first line.  A run's summary shows only that line, and a race may not
+            # recur.
             if finding := re.search(r"^SUMMARY: (\w+Sanitizer: .*)", log, re.MULTILINE):
                 how += f" ({finding[1]})"
             debugger = "".join(f"\nTo debug it: HT_TEST={name} gdb {program.command[0]}" for name in [program.env.get("HT_TEST")] if name)
@@ -135,7 +139,10 @@ class ScenarioTest(Test):
 
 
 def sanitizer_word(scene: Scene) -> str:
-    """A node that is killed at the end of its scenario has no exit status that would tell of a report."""
+    """Returns the marker of a sanitizer report or failed assertion in the nodes' logs, or "" if there is none.
+
+    The exit status cannot tell us, because nodes are killed at the end of a scenario.
+    """
     logs = scene.logs()
     return next((word for word in ("Sanitizer:", "runtime error:", "Assertion") if word in logs), "")
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ends a run: tries the scenarios that have timed out again, writes JUnit XML, and prints the sums.
+"""Finishes a run: retries the scenarios that timed out, writes JUnit XML, and prints the totals.
 
-A busy machine can make a right scenario time out.  Such a scenario is run three more times, alone.  If it passes each time, the
-run does not fail, but names it as flaky.  Its cause must still be found, because a rare hang looks the same.
+A busy machine can make a correct scenario time out, so such a scenario is run three more times on its own.  If it passes each time, it
+is reported as flaky and does not fail the run.  Its cause must still be found, because a rare hang looks the same.
 """
 import os
 import subprocess
@@ -42,7 +42,8 @@ class Results:
         self.flaky: list[pytest.TestReport] = []
         self.skipped_parts: list[str] = []
         self.sums = ""
-        # .ci/run gives each of its steps a folder.  A pytest that a test starts must not write there.
+        # .ci/run gives each step a folder for reports.  Remove the variable, so that a nested pytest does not write
+        # there.
         folder = os.environ.pop("HT_REPORTS", None)
         if not config.option.xmlpath:
             config.option.xmlpath = f"{folder}/{os.getpid()}.xml" if folder else str(build() / "junit.xml")
@@ -56,7 +57,7 @@ class Results:
     @pytest.hookimpl(trylast=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         timed_out = [report for report in self.failed if "timed out" in dict(report.user_properties)]
-        # --count is a search for rare failures, so it forgives none.
+        # --count is used to hunt for rare failures, so nothing is retried with it.
         if session.exitstatus == pytest.ExitCode.TESTS_FAILED and len(timed_out) <= FORGIVEN_MAX and self.config.option.count == 1:
             self.flaky = [report for report in timed_out if passes_alone(report.nodeid)]
         if self.flaky:
@@ -66,7 +67,7 @@ class Results:
                 session.exitstatus = pytest.ExitCode.OK
 
     def mark_flaky_in_xml(self) -> None:
-        """The element flakyFailure is that of Maven's Surefire, which the usual readers of these files know."""
+        """Turns the flaky scenarios' failures into flakyFailure elements, a Maven Surefire extension that most tools understand."""
         tree = ElementTree.parse(self.config.option.xmlpath)
         names = {(Path(report.fspath).stem, report.nodeid.partition("::")[2]) for report in self.flaky}
         for case in tree.iter("testcase"):
