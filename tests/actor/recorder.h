@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* recorder.h - a runtime for tests of names and groups.  What its peers are
- * told, and what its watchers hear, becomes lines of text. */
+/* recorder.h - a fixture for tests of names and groups.  It logs, as lines of
+ * text, what the runtime announces to its peers and which events its group
+ * monitors receive. */
 #ifndef TESTS_ACTOR_RECORDER_H
 #define TESTS_ACTOR_RECORDER_H
 
@@ -10,8 +11,8 @@
 
 #define PEER UINT64_C(77) /* handle of another node */
 
-static char told[4096];  /* what peers were told, a line each */
-static char heard[4096]; /* what watchers heard */
+static char told[4096];  /* announcements to peers, one per line */
+static char heard[4096]; /* what the actors have received */
 
 static inline void note(char *log, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -27,7 +28,7 @@ static inline void note(char *log, const char *format, ...)
     va_end(args);
 }
 
-/* Pids as small numbers, in the order of the spawns. */
+/* The actors in the order spawned.  The logs show their pids as 1, 2, ... */
 static ht_ref actors[8];
 static size_t actors_count;
 
@@ -125,7 +126,8 @@ static inline ht_err on_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-/* "watch" and "unwatch" take scope NUL group NUL; "-" is every. */
+/* "watch" and "unwatch" start and stop a group monitor.  Their arguments are
+ * the scope and the group, each NUL-terminated, with "-" as a wildcard. */
 static inline ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     const char *variant = ht_msg_variant(msg);
@@ -158,7 +160,8 @@ static inline struct hti_announcer announcer(uint64_t handle)
                                   .memberships_max = HTI_MEMBERSHIPS_MAX};
 }
 
-/* Actors of other nodes join or leave; each node tells of its own together. */
+/* Makes remote actors join or leave a group.  Consecutive refs from the same
+ * node are delivered as one announcement. */
 static inline ht_err by_peers(bool joined,
                               const char *scope,
                               const char *group,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remote_peer.h - a runtime with the actors a and b, and a peer that only
- * writes down what the runtime asks of it. */
+/* remote_peer.h - a fixture with two local actors, `a` and `b`, and a mock peer
+ * that records what the runtime sends to it. */
 #ifndef TESTS_ACTOR_REMOTE_PEER_H
 #define TESTS_ACTOR_REMOTE_PEER_H
 
@@ -11,7 +11,7 @@
 #include "tests/lib/tracer.h"
 
 #define PEER        0x2002u
-#define PEER_REBORN (PEER + (UINT64_C(1) << 32)) /* has the same index */
+#define PEER_REBORN (PEER + (UINT64_C(1) << 32)) /* PEER's index, reused */
 
 static struct host host;
 static ht_node *node;
@@ -19,12 +19,12 @@ static struct tracer a, b;
 
 /* ---- the peer ----------------------------------------------------------- */
 
-static struct tracer peer; /* only its trace */
+static struct tracer peer; /* not spawned; only its trace is used */
 static ht_err cast_err, call_err, state_err, ask_err;
-static bool down_in_call; /* the node goes down while call() runs */
+static bool down_in_call; /* take the peer down during op_call() */
 static uint64_t last_tag, last_id;
 static _Atomic uint64_t above;
-static uint64_t gone_below; /* the links of calls with lower tags have ended */
+static uint64_t gone_below; /* op_is_gone() is true for tags below this */
 static unsigned links_checked;
 
 static inline ht_err
@@ -220,7 +220,7 @@ static inline int teardown(void **state)
     return 0;
 }
 
-/* As hti_rt_set_rights() makes them without rules. */
+/* The rights that hti_rt_set_rights() grants when there are no rules. */
 static const struct hti_rights member = {
     .who = {.kind = HTI_MEMBER, .name = "m@h"}, .word = HTI_MAY_ALL};
 static const struct hti_rights ractor = {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* threads.h - a runtime on threads of its own for each test, and threads that
- * use it. */
+/* threads.h - a fixture that gives each test a multithreaded runtime, with
+ * helpers for sending to it from other threads. */
 #ifndef TESTS_ACTOR_THREADS_H
 #define TESTS_ACTOR_THREADS_H
 
@@ -63,7 +63,8 @@ struct sender {
     unsigned long refused;
 };
 
-/* Passes a message on, so often. */
+/* An actor that forwards a countdown to `next`, and increments `done` when the
+ * count reaches zero. */
 struct hop {
     ht_ref next;
     atomic_ulong *done;

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* age.h - checks that what a node holds depends on what exists, and not on what
- * has existed.  The rows of this folder form one table, with a row for each
- * kind of thing:
+/* age.h - checks that a node's memory use depends only on what exists now, and
+ * not on what has existed before.  The tests in this folder are called *rows*,
+ * and there is one for each kind of object:
  *
- *   ROW(test_keys, .count = 200, .cluster = {.members = 1})
- *   {
- *       make a thing that is called `name`, and end it
- *   }
+ *     ROW(test_keys, .count = 200, .cluster = {.members = 1})
+ *     {
+ *         create an object called `name`, and destroy it
+ *     }
  *
- * A round runs the body `count` times with ever new names, lets a month pass,
- * and runs it once more.  The second round must add no bytes to the heap, which
- * also holds the simulated disks.  The Python package has its rows in
+ * A round runs the body `count` times, each time with a new name, then lets a
+ * month pass and runs the body once more.  The second round must not grow the
+ * heap, which also holds the simulated disks.  The Python package's rows are in
  * tests/python/test_age.py. */
 #ifndef TESTS_AGE_AGE_H
 #define TESTS_AGE_AGE_H
@@ -21,9 +21,10 @@
 #include "tests/lib/check.h"
 
 struct age_row {
-    /* This must exceed the limit of the thing's table, if it has one. */
+    /* Must exceed the size limit of the table that holds such objects, if
+     * any. */
     unsigned count;
-    /* By default it has two nodes.  A store gets a short log and history. */
+    /* Defaults to two nodes.  A store gets a short log and history. */
     ht_sim_config cluster;
     /* These two run before and after the rounds, and may be NULL. */
     void (*begin)(ht_sim *sim);
@@ -34,17 +35,17 @@ typedef void age_body(ht_sim *sim, const char *name);
 
 void age_check(const struct age_row *row, age_body *body);
 
-/* Returns a name that is new, and as long as all others.  It is valid until the
- * next call. */
+/* Returns a fresh name, always of the same length.  It is valid until the next
+ * call. */
 const char *age_new_name(void);
-/* Returns how much a round of `count` things may add.  Hash tables and the
- * rounding of blocks vary a little, but one pointer for each thing is too much.
- */
+/* Returns how much heap growth is tolerated in a round of `count` objects.
+ * This allows for variation in hash tables and block sizes, but not for leaking
+ * one pointer per object. */
 int64_t age_noise_bytes(unsigned count);
 /* Returns the sum of a node's metrics with that name. */
 int64_t age_metric(ht_node *node, const char *name);
-/* A link's output buffer doubles with its traffic, up to 64 KiB.  This sends
- * enough in both directions for that, if the nodes have a link. */
+/* Sends enough traffic in both directions to grow the link's output buffers to
+ * their maximum of 64 KiB, if the nodes have a link. */
 void age_fill_link(ht_node *a, ht_node *b);
 
 #define ROW(test, ...)                                                         \

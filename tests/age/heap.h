@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* heap.h - counts what the process has allocated and not freed.  No cache of an
- * allocator counts.  A program that does not link heap.c preloads heap.so. */
+/* heap.h - counts the memory that the process has allocated and not freed,
+ * excluding allocators' caches.  A program that does not link heap.c can
+ * preload heap.so instead. */
 #ifndef TESTS_AGE_HEAP_H
 #define TESTS_AGE_HEAP_H
 

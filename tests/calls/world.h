@@ -10,12 +10,12 @@
 enum { A, B, C, NODES };
 
 enum mode {
-    ANSWER,  /* with the letter of its node */
-    FAIL,    /* with err */
-    HOLD,    /* and watch the call */
-    FORWARD, /* to next */
-    ASK,     /* next, and keep the call open */
-    COUNT,   /* a stream of the numbers below items, each in size bytes */
+    ANSWER,  /* reply with the node's letter */
+    FAIL,    /* fail with `err` */
+    HOLD,    /* leave the call open, and watch it */
+    FORWARD, /* forward the call to `next` */
+    ASK,     /* call `next`, and leave the call open */
+    COUNT,   /* stream `items` numbers, each `size` bytes long */
 };
 
 struct result {
@@ -37,7 +37,7 @@ struct worker {
     ht_ref ref, from;
     unsigned calls, cancels, watched, written;
     uint32_t left_ms;
-    uint64_t at_ms[16]; /* of the latest calls */
+    uint64_t at_ms[16]; /* arrival times of the latest calls */
     struct result asked;
 };
 
@@ -47,29 +47,29 @@ extern struct worker workers[NODES];
 extern struct probe client;
 
 void world_start(uint64_t seed, const struct pipe_opts *opts);
-/* Its worker keeps its mode and its counters. */
+/* Restarts a node.  Its worker keeps its mode and its counters. */
 void world_restart(unsigned node);
 int world_setup(void **state);
 /* Checks that no call, proxy or watch is left. */
 int world_teardown(void **state);
 
-/* The worker of that node, by name. */
+/* Returns a destination that addresses the node's worker by name. */
 ht_dest worker_on(unsigned node);
 /* An ht_reply_fn whose arg is a struct result. */
 void keep_result(ht_actor *self, const ht_reply *reply, void *arg);
 
-/* Runs fn in the client, and then all that needs no time. */
+/* Runs `fn` in the client, and then runs the world without advancing time. */
 void in_client(ht_err (*fn)(ht_actor *self, struct probe *probe, void *arg),
                void *arg);
-/* The client does these.  An error that is returned counts as the reply. */
+/* These run in the client.  An immediate error is recorded as the reply. */
 void ask_begin(ht_dest to, struct result *result);
 void ask_cancel(struct result *result);
 ht_stream stream_open(ht_dest to);
 void next_begin(ht_stream stream, uint32_t timeout_ms, struct result *result);
-/* Lets time pass until the reply has come. */
+/* Advances time until the reply has arrived. */
 ht_err await(struct result *result);
 ht_err ask(ht_dest to, struct result *result);
-/* A message must be that number. */
+/* Reads the stream's next item, which must be `number` if there is one. */
 ht_err stream_next(ht_stream stream, uint32_t number);
 
 #endif /* TESTS_CALLS_WORLD_H */

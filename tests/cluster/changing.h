@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* changing.h - a program whose actors cast to changing receivers on another
- * node, so that their casts travel in bundles.  In between they make calls,
- * send large casts, register names and join groups, and at last they stop. Each
- * receiver checks that no cast is lost, and that none passes any of those.
+/* changing.h - a workload that tests the ordering of bundled casts.  Senders
+ * cast to randomly chosen receivers on another node, so that their casts travel
+ * in bundles.  In between, they make calls, send large casts, register names
+ * and join groups, and finally they stop.  Each receiver checks that no cast is
+ * lost or reordered relative to those other actions.
  *
- * A simulation and the scenes of tests/threads run it.  They define MUST()
- * before they include this file, and the three functions below. */
+ * A simulation and the scenes of tests/threads both run this workload.  They
+ * must define MUST() before including this file, and implement the three
+ * functions declared below. */
 #ifndef TESTS_CLUSTER_CHANGING_H
 #define TESTS_CLUSTER_CHANGING_H
 
@@ -17,16 +19,18 @@
 
 #define SENDERS   3
 #define RECEIVERS 4
-/* Behind so many bytes, a cast may pass the bundles of other schedulers. */
+/* With a backlog this large, a cast may overtake the bundles of other
+ * schedulers. */
 #define BACKLOG_BYTES 300000
 
 static unsigned random_below(unsigned n);
-/* A receiver calls this for each message, and a sender now and then. */
+/* Called by a receiver for each message, and occasionally by a sender. */
 static void on_progress(ht_actor *self);
-/* A receiver has seen the end of a sender. */
+/* Called when a receiver learns that a sender has ended. */
 static void on_down(void);
 
-/* Each message begins with this.  It tells what its sender has done before. */
+/* The header of every message.  It counts the casts that the sender has already
+ * sent to this receiver, and the names that it has registered. */
 struct item {
     unsigned sender, casts, names;
 };
@@ -43,8 +47,8 @@ struct receiver {
 };
 
 static struct {
-    unsigned turns, burst; /* Each sender's turn has up to `burst` messages. */
-    const char *far_name;  /* of the receivers' node */
+    unsigned turns, burst; /* turns per sender; most messages per turn */
+    const char *far_name;  /* the name of the receivers' node */
     bool has_backlog;
     bool may_fail; /* The link may go down, and allocations may fail. */
     atomic_uint started;
@@ -183,7 +187,8 @@ static void send_something(ht_actor *self, struct sender *s)
     }
 }
 
-/* A sender begins once all receivers monitor it. */
+/* Sends one burst of messages.  A sender does not start until every receiver
+ * has greeted it, and so is monitoring it. */
 static ht_err take_turn(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     struct sender *s = ht_state(self);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* erlang_fixture.h - a node with actors, and an Erlang node that the test
- * plays. */
+/* erlang_fixture.h - a Hardtack node with a few actors, and fake Erlang nodes
+ * (tests/lib/erl.h) through which a test talks to it. */
 #ifndef TESTS_CLUSTER_ERLANG_FIXTURE_H
 #define TESTS_CLUSTER_ERLANG_FIXTURE_H
 
@@ -13,13 +13,13 @@
 static struct pipe_world *w;
 static struct pipe_node *c;
 static struct erl e, f; /* f is not connected at first */
-/* By their pids, which are those of the vectors; 5 is the calculator. */
+/* The actors, indexed by pid.  The pids match those in erl_vectors.h. */
 static struct probe probes[7];
 enum { WATCHER = 1, NAMELESS, LOCAL_ONLY, MEMBER, CALCULATOR, NAMED };
 
 #define P (erl_pid(&e, 9))
 
-/* Answers with the sum, and ends for other messages than two numbers. */
+/* Replies with the sum of two numbers.  Any other message ends the actor. */
 static inline ht_err calculate(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     ht_term_reader r = ht_term_args(msg);
@@ -116,7 +116,7 @@ static inline ht_ref process(const struct erl *of, uint64_t pid)
         SAME(((ht_bytes){e.frame.data, e.frame.len}), want);                   \
     } while (0)
 
-/* A vector in which a pid of c@h that no actor has is ours instead. */
+/* Decodes a test vector, replacing the pid `was` of c@h with the pid `is`. */
 static inline ht_bytes with_pid(const char *digits, uint64_t was, uint64_t is)
 {
     ht_bytes frame = erl_hex(digits), old = erl_actor(was), new = erl_actor(is);
@@ -134,7 +134,7 @@ static inline void say(ht_bytes frames)
     pipe_settle(w);
 }
 
-/* The monitor and the request of gen_server:call/2. */
+/* Sends what gen_server:call/2 does: a monitor, followed by the request. */
 static inline void call(ht_bytes to, ht_bytes request)
 {
     bool is_pid = *(const uint8_t *)to.data == HTI_TAG_PID;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ractor_handshake.h - a ractor node's side of the handshake, which a test
- * plays on a raw stream of the world w. */
+/* ractor_handshake.h - lets a test play a ractor node's side of the handshake,
+ * over a raw stream (see pipe.h) in the world `w`. */
 #ifndef TESTS_CLUSTER_RACTOR_HANDSHAKE_H
 #define TESTS_CLUSTER_RACTOR_HANDSHAKE_H
 

@@ -11,18 +11,18 @@
 #define COMPARED_TYPES 6
 extern const ProtobufCMessageDescriptor *const compared_types[COMPARED_TYPES];
 
-/* Demands equal values, flags, unknown fields, NULLs and pointers to defaults.
- * Both messages may be NULL. */
+/* Checks that two messages have the same values, presence flags, unknown
+ * fields, NULLs and pointers to defaults.  Both messages may be NULL. */
 void compare_messages(const ProtobufCMessage *one,
                       const ProtobufCMessage *other);
 
-/* Demands the same verdict and message with and without the quick decoder.
- * Returns the message, or NULL if the bytes are refused. */
+/* Checks that decoding gives the same result with and without the fast decoder.
+ * Returns the message, or NULL if the bytes are invalid. */
 ProtobufCMessage *compare_decoders(const ProtobufCMessageDescriptor *type,
                                    ht_bytes bytes);
 
-/* Demands the same bytes from both encoders, and returns them in a block of
- * malloc().  protobuf-c would leave out -0.0, so that is first added to the
+/* Checks that both encoders produce the same bytes, and returns them in memory
+ * from malloc().  protobuf-c omits -0.0, so such a value is first added to the
  * message as an unknown field. */
 ProtobufCBinaryData compare_encoders(ProtobufCMessage *message);
 

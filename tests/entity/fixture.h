@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fixture.h - for tests that make one call after the other in a world without
- * random faults. */
+/* fixture.h - helpers for tests that make calls step by step, in a world (see
+ * world.h) without random faults. */
 #ifndef TESTS_ENTITY_FIXTURE_H
 #define TESTS_ENTITY_FIXTURE_H
 
@@ -109,11 +109,11 @@ static inline size_t stored_answers(const char *name)
     return count;
 }
 
-/* The lines with one id since watch_log(), without those that are only counted
- * at the level debug. */
+/* The log lines with the id given to watch_log().  Lines with count=0, which
+ * repeat an event at the debug level, are ignored. */
 static struct {
     const char *id;
-    unsigned lines, events; /* the sum of their fields `count` */
+    unsigned lines, events; /* `events` sums the lines' count= fields */
     char last[1024];
 } watched;
 

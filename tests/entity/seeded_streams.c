@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* seeded_streams.c - the streams in the runs of test_sim.c.
- *
- * Readers follow the diaries through streams, and open them again where they
- * have ended.  Each item names an entry and its place, so it is checked like an
- * answer.  In the end every open stream must still deliver, and nothing may be
- * left when its reader has gone. */
+/* seeded_streams.c - checks streams during the runs of test_sim.c.  Readers
+ * follow the diaries, and reopen a lost stream where it left off.  Each item
+ * names an entry and its position, so it can be checked like a reply.  At the
+ * end, every open stream must still deliver items, and closing the readers must
+ * leave nothing behind. */
 #include "tests/entity/seeded.h"
 
 #define READERS_MAX 400
@@ -13,11 +12,11 @@ static struct reader {
     struct world_reader is;
     unsigned diary;
     uint64_t incarnation;
-    uint32_t after; /* the entries that it has skipped */
+    uint32_t after; /* the number of entries skipped at the start */
     bool was_renewed;
 } readers[READERS_MAX];
 
-/* The entry that readers have seen at each place of each diary; 0: none. */
+/* The entry that readers have seen at each position of each diary, or 0. */
 static uint32_t seen[DIARIES][OPS_MAX + 1];
 
 void forget_items(void)
@@ -36,7 +35,7 @@ static void expect_of(bool holds, const struct reader *r, const char *otherwise)
     }
 }
 
-/* A restore may take back what a reader has seen since the backup. */
+/* A restore may undo entries that a reader has seen since the backup. */
 static void on_item(struct world_reader *is)
 {
     const struct reader *r = (struct reader *)is;
@@ -79,7 +78,7 @@ static void open_reader(unsigned node, unsigned diary, uint32_t after)
         FOLLOWING(.after = after, .from_rows = world.has_rows && below(2)));
 }
 
-/* A reader comes, goes, or opens the stream again that it has lost. */
+/* Randomly adds a reader, closes one, or has one reopen a stream that ended. */
 void change_readers(void)
 {
     uint32_t back = 1 + below(12);
@@ -135,7 +134,8 @@ static void wait_for_room(void)
     }
 }
 
-/* Appends an entry that is no op, and returns the length of the diary. */
+/* Appends a final entry that belongs to none of the run's operations, and
+ * returns the diary's length. */
 static uint32_t write_last(unsigned diary)
 {
     static struct world_call write;
@@ -153,8 +153,8 @@ static uint32_t write_last(unsigned diary)
     return write.page.count;
 }
 
-/* The opening may fail as any call does.  Later, only a loss or a lack of room
- * ends a stream. */
+/* Opening a stream can fail like any call.  Once it is open, it may end only
+ * because a node went down or the stream was cancelled. */
 static void check_reader(const struct reader *r, uint32_t length)
 {
     ht_err err = r->is.err;

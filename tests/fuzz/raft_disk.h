@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raft_disk.h - a disk in memory that holds what a fuzzer made up: up to four
- * files, the names given. */
+/* raft_disk.h - an in-memory disk for the Raft fuzzers.  It holds up to
+ * FUZZ_FILES files, whose contents come from the fuzzer's input. */
 #ifndef TESTS_FUZZ_RAFT_DISK_H
 #define TESTS_FUZZ_RAFT_DISK_H
 
@@ -13,7 +13,7 @@
 #define FUZZ_FILES 8
 
 struct fuzz_file {
-    char name[32]; /* "": none */
+    char name[32]; /* "" if this slot is unused */
     uint8_t *bytes;
     size_t len;
 };

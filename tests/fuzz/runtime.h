@@ -9,7 +9,7 @@
 #include "actor/runtime.h"
 #include "tests/fuzz/fuzz.h"
 
-/* Set both before each input, so that an input always runs alike. */
+/* Reset both before each input, so that every input runs deterministically. */
 static uint64_t now_ms, chance;
 
 static inline uint64_t host_now(void *arg)

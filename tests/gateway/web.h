@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* web.h - a gateway on a node of its own, and a client that can break every
- * rule of HTTP and WebSocket. */
+/* web.h - a fixture that runs a gateway on its own node, and a low-level client
+ * that lets tests violate HTTP and WebSocket. */
 #ifndef TESTS_GATEWAY_WEB_H
 #define TESTS_GATEWAY_WEB_H
 
@@ -18,13 +18,15 @@ struct gate {
     int port;
 };
 
-/* config NULL: the defaults. Everything but "hidden" is public. */
+/* Starts a node with an echo actor and a gateway.  `config` may be NULL.  By
+ * default, clients may use "echo", "nobody", "client-*" and all groups without
+ * logging in. */
 void gate_start(struct gate *gate, const ht_gateway_config *config);
 void gate_stop(struct gate *gate);
-/* The value of a metric, with its labels. */
+/* Returns the value of a metric.  `name` must include any labels. */
 unsigned long gate_metric(struct gate *gate, const char *name);
-/* A file with a key, path being a template of mkstemp(), and a token of that
- * key for who calls himself ada; the caller's by free(). */
+/* Writes a token key to a new file, using `path` as a template for mkstemp().
+ * Returns a token for the user "ada", which the caller must free(). */
 char *gate_token(char *path);
 
 /* ---- a client ----------------------------------------------------------- */
@@ -45,7 +47,7 @@ struct web {
     int fd;
     char *buf;
     size_t len, cap;
-    bool head; /* what is asked for has no body */
+    bool head; /* the request was HEAD, so expect no body */
 };
 
 struct web_frame {
@@ -56,31 +58,37 @@ struct web_frame {
 
 void web_open(struct web *web, int port);
 void web_close(struct web *web);
-/* Returns the gateway's socket of a connection that it has accepted. */
+/* Returns the gateway's own descriptor for this connection. */
 int web_other_end(const struct web *web);
 void web_send(struct web *web, const void *data, size_t len);
 void web_say(struct web *web, const char *text);
-/* Read a whole HTTP answer into buf; returns its status. 0: closed instead. */
+/* Reads a whole HTTP response into `buf`, and returns its status.  Returns 0 if
+ * the connection closes first. */
 unsigned web_answer(struct web *web, char *buf, size_t len);
-/* Open, ask, read, close. */
+/* Sends one request on a new connection, and returns as web_answer() does. */
 unsigned web_ask(int port, const char *request, char *buf, size_t len);
-/* The peer closes, and has sent nothing more. */
+/* Checks that the gateway closes the connection without sending more data. */
 void web_expect_end(struct web *web);
 
-/* Upgrade; more is lines of headers with CRLF. Returns the status. */
+/* Requests a WebSocket upgrade, and returns the response's status.  `more`
+ * holds extra header lines, each ending in CRLF. */
 unsigned web_upgrade(struct web *web, const char *more, char *buf, size_t len);
-/* Open and upgrade. */
+/* Opens a connection and upgrades it to a WebSocket. */
 void web_socket(struct web *web, int port);
-/* A frame with a mask; first is flags and opcode. */
+/* Sends a masked frame.  `first` is its first byte: the flags and the
+ * opcode. */
 void web_frame(struct web *web, unsigned first, const void *data, size_t len);
 void web_text(struct web *web, const char *text);
-/* The next frame. */
+/* Reads the next frame.  Its op is OP_END if the connection has closed. */
 void web_next(struct web *web, struct web_frame *frame);
-/* The next frame is a text that has all of `has`, space-free words. */
+/* Checks that the next frame is text, and contains each of the space-separated
+ * words in `has`. */
 void web_expect(struct web *web, const char *has);
-/* The next frame is a close with that code, and then the end. */
+/* Checks that the next frame is a close frame with this code, and that the
+ * connection then ends. */
 void web_expect_close(struct web *web, unsigned code);
-/* A string field of the next frame, which is a text. */
+/* Reads the next frame as a JSON object, and copies its string field `name` to
+ * `value`. */
 void web_field(struct web *web, const char *name, char *value, size_t len);
 
 #endif /* TESTS_GATEWAY_WEB_H */

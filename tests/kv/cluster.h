@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cluster.h - a store on several real nodes of one process, on loopback and in
- * a directory that is removed. */
+/* cluster.h - a fixture that runs a store on several real nodes in one process.
+ * The nodes connect over loopback, and keep their data in a temporary
+ * directory. */
 #ifndef TESTS_KV_CLUSTER_H
 #define TESTS_KV_CLUSTER_H
 
@@ -13,11 +14,11 @@
 #define CLUSTER_MAX 5u
 
 struct member {
-    ht_node *node; /* NULL: it is down */
-    ht_kv *kv;     /* NULL: the node has no member */
+    ht_node *node; /* NULL if the node is down */
+    ht_kv *kv;     /* NULL if the node runs no member */
     char name[16];
-    int port;        /* the same when it starts again */
-    int port_holder; /* the socket of raw_reserve() */
+    int port;        /* kept across restarts */
+    int port_holder; /* the socket from raw_reserve() */
 };
 
 struct cluster {
@@ -25,35 +26,37 @@ struct cluster {
     struct member members[CLUSTER_MAX];
     size_t count;
     struct log log;
-    ht_kv_config config; /* of the members; directory is the fixture's */
-    bool apart;          /* each member makes a group of its own */
+    ht_kv_config config; /* for the members; the fixture sets `directory` */
+    bool apart;          /* each member bootstraps a separate group */
 };
 
-/* Nodes that know each other; a member on each, the first of which made the
- * group, all voters. */
+/* Starts `count` connected nodes, each with a voting member.  The first one
+ * bootstraps the group. */
 void cluster_start(struct cluster *c, size_t count);
 void cluster_stop(struct cluster *c);
-/* One more node, without a member, connected to all. */
+/* Starts a node that is not a member, and connects it to all the others. */
 ht_node *cluster_client(struct cluster *c);
-/* Connect it to a node that has been started since. */
+/* Connects a client to node `i`, which was started after the client. */
 void cluster_connect(struct cluster *c, ht_node *client, size_t i);
-/* End a member and its node at once, and start it again from its directory. */
+/* cluster_down() stops a member and its node immediately.  cluster_up()
+ * restarts them from the member's directory. */
 void cluster_down(struct cluster *c, size_t i);
 void cluster_up(struct cluster *c, size_t i);
-/* Out of the group; its node and its member go on. */
+/* Removes member `i` from the group, but leaves it and its node running. */
 void cluster_remove(struct cluster *c, size_t i);
-/* Let that member lead. */
+/* Transfers leadership to member `i`. */
 void cluster_transfer(struct cluster *c, size_t i);
-/* Which member leads; waits for one. */
+/* Waits for a leader, and returns its index. */
 size_t cluster_leader(struct cluster *c);
 
-/* Writes a text, which must succeed, and returns the revision. */
+/* Stores `text` under `key`, and returns the revision.  Fails on an error. */
 uint64_t cluster_put(ht_node *node, const char *key, const char *text);
-/* Checks that the key has that text. */
+/* Checks that the value of `key` is `text`. */
 void cluster_expect(ht_node *node, const char *key, const char *text);
 
-/* One call of a front from this thread: the reply, decoded anew and the
- * caller's; NULL: see cluster_error() and ht_kv_reason()'s like. */
+/* Calls a method of the store through the node's front, and waits.  Returns the
+ * decoded reply, which the caller must free.  On failure it returns NULL, and
+ * cluster_error() and cluster_reason() say why. */
 ProtobufCMessage *cluster_call(ht_node *node,
                                const char *method,
                                const ProtobufCMessage *request);

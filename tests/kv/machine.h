@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* machine.h - the store's state machine for tests: commands by a line each, and
- * the answers decoded. */
+/* machine.h - drives the store's state machine directly, with one function per
+ * command.  Replies are returned decoded. */
 #ifndef TESTS_KV_MACHINE_H
 #define TESTS_KV_MACHINE_H
 
@@ -9,20 +9,21 @@
 
 struct machine {
     struct hts_kv *kv;
-    uint64_t time_ms;   /* of the next commands */
-    const char *client; /* of the next commands' request ids; NULL: none */
+    uint64_t time_ms;   /* the timestamp for the next commands */
+    const char *client; /* the client in their request ids, or NULL */
     uint64_t sequence;
-    bool front;              /* a front made the ids of the next puts */
-    enum hts_kv_error error; /* of the last answer */
-    char words[300];         /* why, "" if it was done */
+    bool front;              /* mark the next puts' ids as made by a front */
+    enum hts_kv_error error; /* the result of the last command */
+    char words[300];         /* its error text, or "" on success */
     uint64_t revision;       /* in the last reply */
 };
 
 void machine_start(struct machine *m);
 void machine_end(struct machine *m);
 
-/* Apply; the reply is decoded into *ret (freed by the caller), NULL if it was
- * refused.  Without ret it is only looked at. */
+/* These apply a command.  A reply that is returned, or stored in *ret, must be
+ * freed by the caller, and is NULL if the command was refused.  If `ret` is
+ * NULL, only the fields of `m` are updated. */
 void machine_put(struct machine *m, const char *key, const char *text);
 void machine_put_more(struct machine *m, const PutRequest *put, PutReply **ret);
 uint64_t machine_del(struct machine *m, const char *key);
@@ -35,15 +36,16 @@ void machine_revoke(struct machine *m, uint64_t lease);
 void machine_tick(struct machine *m);
 void machine_found(struct machine *m, uint64_t group, uint64_t revision);
 
-/* The text of a key, lent until the next call; NULL: it is not there. */
+/* Returns the key's value, which is valid until the next call, or NULL if the
+ * key does not exist. */
 const char *machine_get(struct machine *m, const char *key);
 GetReply *machine_get_all(struct machine *m, const char *key);
 RangeReply *machine_range(struct machine *m, const RangeRequest *range);
-/* Everything that a snapshot has, malloc'd. */
+/* Returns a whole snapshot, in memory from malloc(). */
 ht_bytes machine_snapshot(struct hts_kv *kv, size_t piece);
-/* HT_OK, or what was wrong with it. */
+/* Restores a snapshot, `piece` bytes at a time.  Returns HT_OK or the error. */
 ht_err machine_restore(struct hts_kv *kv, ht_bytes snapshot, size_t piece);
-/* The bytes of a command. */
+/* Encodes a command. */
 ht_bytes machine_command(struct machine *m, Command *command);
 
 #endif /* TESTS_KV_MACHINE_H */

@@ -7,14 +7,15 @@
 
 static struct check_test *registered;
 
-/* HT_TEST chooses tests by their name, in which * stands for any text.  That
- * also holds for the groups that a program gives to cmocka itself. */
+/* Makes cmocka run only the tests whose names match HT_TEST, in which * is a
+ * wildcard.  The filter also applies to groups that a program passes to cmocka
+ * directly. */
 __attribute__((constructor)) static void choose_tests(void)
 {
     cmocka_set_test_filter(getenv("HT_TEST"));
 }
 
-/* The order of constructors is not defined, so the list is sorted by line. */
+/* Constructors run in no defined order, so keep the list sorted by line. */
 void check_register(struct check_test *test)
 {
     struct check_test **at = &registered;

@@ -130,7 +130,7 @@ static void put(struct hti_bytes *b, uint64_t value, size_t width)
     hti_put_be(hti_bytes_add(b, width), value, width);
 }
 
-/* Frees b. */
+/* Sends `b` after a length prefix of `width` bytes, and frees it. */
 static void write_frame(struct erl *e, struct hti_bytes *b, size_t width)
 {
     uint8_t head[4];
@@ -158,7 +158,7 @@ static void say_name(struct erl *e, const uint32_t *challenge)
     write_frame(e, &b, 2);
 }
 
-/* For the challenge at that byte of the last message. */
+/* Sends the digest of the challenge at offset `at` in the last frame read. */
 static void say_digest(struct erl *e, uint8_t kind, size_t at)
 {
     struct hti_bytes b = {0};
@@ -265,7 +265,8 @@ void erl_send_fragment(struct erl *e,
     write_frame(e, &b, 4);
 }
 
-/* Returns whether the message is whole. */
+/* Adds the fragment just read to its message.  Returns true if that completes
+ * the message. */
 static bool assemble(struct erl *e)
 {
     struct hti_erl_fragment f;

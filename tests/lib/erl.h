@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* erl.h - an Erlang node that a test plays, against a node of pipe.h.
- *
- * It does the handshake, puts fragments together, and answers pings and the
- * questions of a new link.  Like a real node, it does not forgive a frame
- * that it cannot decode: it aborts. */
+/* erl.h - a fake Erlang node, which a test uses to talk to a node from pipe.h.
+ * It performs the handshake, reassembles fragments, and answers pings and the
+ * queries that Hardtack sends on a new link.  Like a real Erlang node, it does
+ * not tolerate a frame that it cannot decode: it aborts the test. */
 #ifndef TESTS_LIB_ERL_H
 #define TESTS_LIB_ERL_H
 
@@ -24,46 +23,52 @@ struct erl {
     uint64_t flags;
     bool runs_pg, has_wide_pids;
 
-    struct pipe_end *end; /* NULL: not connected */
-    bool is_closed;       /* by the node */
+    struct pipe_end *end; /* NULL if not connected */
+    bool is_closed;       /* the Hardtack node closed the connection */
     unsigned pings;
-    /* What erl_next() has read. */
-    struct hti_bytes frame; /* with its length; the last, if it had several */
+    /* The message that erl_next() read last. */
+    struct hti_bytes frame; /* last fragment, with its length prefix */
     ht_bytes body;
     struct hti_erl_control m;
     struct hti_bytes lanes[ERL_LANES];
     uint64_t numbers[ERL_LANES];
 };
 
-/* Starts c@h of erl_vectors.h; opts may have further options. */
+/* Starts the Hardtack node c@h of erl_vectors.h.  `opts` supplies any other
+ * options. */
 struct pipe_node *erl_start_node(struct pipe_world *w, struct pipe_opts opts);
-/* e@h of erl_vectors.h, not connected. */
+/* Returns the fake node e@h of erl_vectors.h, not yet connected to `node`. */
 struct erl erl_of(struct pipe_node *node);
 void erl_close(struct erl *e);
 
-/* The steps of a dial.  The first returns the node's status, the last whether
- * the connection is open. */
+/* The steps of the handshake when the fake node dials.  erl_greet() returns the
+ * status that the Hardtack node sent, and erl_prove() returns whether the
+ * handshake succeeded. */
 const char *erl_greet(struct erl *e);
 void erl_say_status(struct erl *e, const char *status);
 bool erl_prove(struct erl *e);
-/* All of them. */
+/* Dials and performs all of the steps above. */
 bool erl_dial(struct erl *e);
-/* Takes the node's dial, up to its name; and goes on after the status. */
+/* The steps of the handshake when the Hardtack node dials.  erl_accept()
+ * accepts the connection and reads the node's name.  erl_challenge() finishes
+ * the handshake once the status has been exchanged. */
 bool erl_accept(struct erl *e);
 const char *erl_read_status(struct erl *e);
 bool erl_challenge(struct erl *e, uint32_t challenge);
 
-/* Sends a frame; payload may be empty.  The node does not run. */
+/* Sends a frame, without running the Hardtack node.  `payload` may be empty. */
 void erl_send(struct erl *e, ht_bytes control, ht_bytes payload);
 void erl_send_fragment(struct erl *e,
                        bool is_first,
                        uint64_t sequence,
                        uint64_t number,
                        ht_bytes body);
-/* Lets the node run, and reads its next message.  False: there is none. */
+/* Runs the Hardtack node, and reads its next message, skipping those that are
+ * answered automatically.  Returns false if there is none. */
 bool erl_next(struct erl *e);
 
-/* These results stay valid for the next 63 of them. */
+/* These build encoded terms.  The results live in a ring of 64 buffers, so each
+ * stays valid while the next 63 are built. */
 #define TERM(...)                                                              \
     __extension__({                                                            \
         uint8_t room_[ERL_TERM_MAX];                                           \
@@ -76,7 +81,7 @@ ht_bytes erl_keep(const ht_term *t);
 ht_bytes erl_hex(const char *digits);
 ht_bytes erl_pid(const struct erl *e, uint64_t pid);
 ht_bytes erl_ref(const struct erl *e, uint32_t number);
-ht_bytes erl_actor(uint64_t pid); /* of c@h */
+ht_bytes erl_actor(uint64_t pid); /* the pid of an actor on c@h */
 ht_bytes erl_encode_ref(const struct hti_term_reference *ref);
 
 #endif /* TESTS_LIB_ERL_H */

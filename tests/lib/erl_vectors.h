@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* erl_vectors.h - what real Erlang nodes have sent (E_) and accepted (C_), with
- * the lengths.  The nodes are e@h, of creation 0e0e0e0e, and c@h, of 0c0c0c0c
- * and with the challenge 01020304.  The cookie is "monster". */
+/* erl_vectors.h - frames that real Erlang nodes have sent (E_*) or accepted
+ * (C_*), in hex and including their length prefixes.  The Erlang node is e@h,
+ * with creation 0e0e0e0e.  Its peer is c@h, with creation 0c0c0c0c and
+ * challenge 01020304.  The cookie is "monster". */
 #ifndef TESTS_LIB_ERL_VECTORS_H
 #define TESTS_LIB_ERL_VECTORS_H
 
@@ -60,7 +61,7 @@
     "000000418344006804611c77066e6f626f647958770365406800000009000000000e0e0e" \
     "0e5a000377036540680e0e0e0e0001a05d385500017faf455e77066e6f70726f63"
 
-/* A cast of reset; traced; in the oldest form */
+/* A cast of `reset`: plain, with a trace token, and in the oldest format */
 #define E_CAST                                                                 \
     "0000003b8344006804610658770365406800000009000000000e0e0e0e7700770a63616c" \
     "63756c61746f72680277092467656e5f6361737477057265736574"
@@ -72,7 +73,7 @@
     "0000003b70836804610658770365406800000009000000000e0e0e0e7700770a63616c63" \
     "756c61746f7283680277092467656e5f6361737477057265736574"
 
-/* The same with an atom cache, which our flags rule out */
+/* The same cast using an atom cache, which our flags rule out */
 #define E_CAST_CACHING                                                         \
     "00000039834405007b0a27058c0a63616c63756c61746f72613205726573657468046106" \
     "58520000000009000000000e0e0e0e52015202680252035204"
@@ -94,7 +95,7 @@
     "000000318344006803611858770363406800000005000000000c0c0c0c58770365406800" \
     "000009000000000e0e0e0e7704676f6e65"
 
-/* exit(P, stop) and a monitor, of actor 6 */
+/* exit(P, stop) and a monitor, both aimed at actor 6 */
 #define E_EXIT2                                                                \
     "000000318344006803611a58770365406800000009000000000e0e0e0e58770363406800" \
     "000006000000000c0c0c0c770473746f70"

@@ -85,7 +85,8 @@ static bool node_step(struct pipe_node *n, uint64_t *next_ms)
     return busy || turn.more || n->woken;
 }
 
-/* One round over everything; *next_ms is when the next one is needed. */
+/* Gives every node, dial and connection a turn.  Returns whether anything was
+ * busy, and sets *next_ms to the time when the next round is due. */
 static bool round_step(struct pipe_world *w, uint64_t *next_ms)
 {
     struct pipe_conn *conn, *next;
@@ -271,7 +272,8 @@ pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
     config.zone = n->opts.zone;
     config.keys = n->keys;
     config.any_peer = n->opts.any_peer;
-    config.encryption = HT_ENCRYPT_NONE; /* for nodes that others tell it of */
+    config.encryption =
+        HT_ENCRYPT_NONE; /* for nodes that it learns of from peers */
     config.erlang_encryption = HT_ENCRYPT_NONE;
     config.handshake_ms = 5000;
     config.redial_min_ms = 100;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pipe_conn.c - connections, and their faults. */
+/* pipe_conn.c - the in-memory connections of pipe.h, and the faults that a test
+ * can inject into them. */
 #include "tests/lib/pipe_internal.h"
 
 /* ---- streams ------------------------------------------------------------ */
@@ -33,7 +34,7 @@ static void io_close(void *arg, ht_err why)
     end->why = why;
 }
 
-/* Every round looks whether the link may be read. */
+/* Nothing to do, since every round checks whether the link may be read. */
 static void io_read(void *arg)
 {
     (void)arg;
@@ -103,7 +104,7 @@ void pipe_end_open(struct pipe_end *end, uint64_t dial_id, bool any_peer)
         .address = other(end)->node != NULL ? other(end)->node->address : "raw",
     };
 
-    /* wake() may come from inside. */
+    /* This call may invoke io_wake() before it returns. */
     if (hti_cluster_link(end->node->cluster, &params, &link_io, end,
                          pipe_now_ms(end->node->world),
                          &end->link_conn) != HT_OK) {
@@ -190,7 +191,7 @@ bool pipe_end_step(struct pipe_end *end)
     return false;
 }
 
-/* ---- what a test does to them ------------------------------------------- */
+/* ---- fault injection ---------------------------------------------------- */
 
 void pipe_set_latency(struct pipe_world *w, uint64_t ms)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pipe_dial.c - a node dials an address. */
+/* pipe_dial.c - resolves the addresses that the nodes of pipe.h dial, and
+ * connects them. */
 #include "tests/lib/pipe_internal.h"
 
 static void io_dial(void *arg, uint64_t id, const struct hti_target *target)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pipe_internal.h - what the files behind pipe.h share. */
+/* pipe_internal.h - declarations shared by the files that implement pipe.h. */
 #ifndef TESTS_LIB_PIPE_INTERNAL_H
 #define TESTS_LIB_PIPE_INTERNAL_H
 
@@ -14,7 +14,7 @@
 struct pipe_chunk {
     STAILQ_ENTRY(pipe_chunk) entry;
     uint64_t at_ms;
-    size_t len; /* 0: the end of the stream */
+    size_t len; /* 0 marks the end of the stream */
     uint8_t data[];
 };
 STAILQ_HEAD(chunks, pipe_chunk);
@@ -23,10 +23,10 @@ struct pipe_conn;
 
 struct pipe_end {
     struct pipe_conn *conn;
-    struct pipe_node *node;          /* NULL: a raw stream */
-    struct hti_link_conn *link_conn; /* NULL: a raw stream, or closed */
-    struct chunks in;                /* on the way to this end */
-    _Atomic bool busy;               /* set by any thread that pushes */
+    struct pipe_node *node;          /* NULL if the test plays this end */
+    struct hti_link_conn *link_conn; /* NULL if raw or closed */
+    struct chunks in;                /* data in flight to this end */
+    _Atomic bool busy; /* has data to write; any thread may set it */
     bool closing, closed, stalled;
     ht_err why;
     uint64_t tick_ms;
@@ -34,7 +34,7 @@ struct pipe_end {
 
 struct pipe_conn {
     TAILQ_ENTRY(pipe_conn) entry;
-    struct pipe_end end[2]; /* [0] has dialled */
+    struct pipe_end end[2]; /* end[0] is the dialler */
     bool erlang, unaccepted;
 };
 TAILQ_HEAD(conns, pipe_conn);
@@ -51,7 +51,7 @@ TAILQ_HEAD(dials, pipe_dial);
 #define LISTS_MAX 4
 
 struct pipe_list {
-    const char *address; /* NULL: none */
+    const char *address; /* NULL if this slot is unused */
     const char *others;
 };
 
@@ -94,7 +94,8 @@ struct pipe_conn *pipe_conn_new(struct pipe_world *w);
 void pipe_conn_free(struct pipe_world *w, struct pipe_conn *conn);
 void pipe_end_open(struct pipe_end *end, uint64_t dial_id, bool any_peer);
 void pipe_deliver_to(struct pipe_end *end, const void *data, size_t len);
-/* NULL: there is none, or none is read now. */
+/* Returns the next incoming chunk, or NULL if there is none or the link has
+ * paused reading. */
 struct pipe_chunk *pipe_next_chunk(struct pipe_end *end);
 /* Does at most one thing.  Returns whether anything happened. */
 bool pipe_end_step(struct pipe_end *end);

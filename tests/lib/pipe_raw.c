@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pipe_raw.c - a test plays the peer at one end of a connection. */
+/* pipe_raw.c - raw streams, in which the test plays the peer of a node. */
 #include "tests/lib/pipe_internal.h"
 
 #include "base/data/bytes.h"
@@ -73,7 +73,8 @@ long pipe_raw_read(struct pipe_end *end, void *buf, size_t len)
     return (long)len;
 }
 
-/* A chunk has whole frames, since the sender splits none for such a peer. */
+/* A chunk holds only whole frames, because the node does not split frames for a
+ * raw peer. */
 long pipe_raw_receive(struct pipe_end *end, void *buf, size_t buf_len)
 {
     struct pipe_chunk *chunk = STAILQ_FIRST(&end->in);

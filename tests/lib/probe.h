@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* probe.h - an actor that counts what it receives, and does what a test tells
- * it.
+/* probe.h - an actor that counts what it receives, and acts on a test's behalf.
  *
- * It answers calls by their variant: "echo" with its arguments, "fail" with an
- * error, "hold" never, "large" with as many bytes as its arguments say in
- * decimal, and any other with "no such variant". */
+ * Its reply to a call depends on the variant.  "echo" returns the arguments,
+ * and "fail" returns an error.  "hold" gets no reply until probe_reply_held().
+ * "large" returns the number of bytes that the arguments give in decimal.  Any
+ * other variant fails with HT_ENOVARIANT. */
 #ifndef TESTS_LIB_PROBE_H
 #define TESTS_LIB_PROBE_H
 
@@ -19,7 +19,7 @@ struct probe {
         writables;
     unsigned authenticated, opened, broken, resumed, leaves;
     char variant[64];
-    char args[256]; /* of the last cast or call, cut */
+    char args[256]; /* of the last cast or call, truncated to fit */
     size_t args_len;
     ht_ref from;
     ht_err reply_err;
@@ -37,18 +37,19 @@ struct probe {
     ht_monitor_id monitor_id;
 };
 
-/* Fills in probe and spawns the actor; name may be NULL. */
+/* Resets `probe`, except for trap_exit, and spawns its actor.  `name` may be
+ * NULL. */
 ht_err probe_spawn(struct pipe_node *node,
                    const char *name,
                    bool local_only,
                    struct probe *probe);
-/* Runs fn in a turn of the probe, and returns its result. */
+/* Runs `fn` inside the probe's actor, and returns its result. */
 ht_err probe_run(struct pipe_node *node,
                  struct probe *probe,
                  ht_err (*fn)(ht_actor *self, struct probe *probe, void *arg),
                  void *arg);
 
-/* The usual actions, each in a turn of the probe. */
+/* Shortcuts that use probe_run() to perform a common action as the probe. */
 ht_err probe_call(struct pipe_node *node,
                   struct probe *probe,
                   ht_ref to,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* splitmix.h - the hash of actor/groups/key_hash.c, as a peer would compute
- * it that wants its ids to collide. */
+/* splitmix.h - a copy of the hash in actor/groups/key_hash.c, and its inverse.
+ * Tests use them to play a peer that chooses colliding ids. */
 #ifndef TESTS_LIB_SPLITMIX_H
 #define TESTS_LIB_SPLITMIX_H
 
@@ -20,7 +20,8 @@ static inline uint64_t splitmix_undo(uint64_t x)
     return x ^ x >> 30 ^ x >> 60;
 }
 
-/* An id whose first point is so far from the first probe of the key. */
+/* Returns an id whose first point is at XOR distance `distance` from the first
+ * probe of `key`. */
 static inline uint64_t id_near_key(uint64_t key, uint64_t distance)
 {
     return splitmix_undo(splitmix_undo(splitmix(key) ^ distance));

@@ -126,7 +126,7 @@ void tracer_do(ht_node *node,
 {
     struct hti_function *f = hti_alloc(sizeof *f);
 
-    if (f == NULL) { /* hti_alloc_fail_after() */
+    if (f == NULL) { /* a failure injected by hti_alloc_fail_after() */
         f = hti_alloc(sizeof *f);
     }
     CHECK(f != NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* certs.h - a certificate authority for a test, and what it signs. */
+/* certs.h - creates certificate authorities and node certificates for tests. */
 #ifndef TESTS_NODE_CERTS_H
 #define TESTS_NODE_CERTS_H
 
@@ -29,7 +29,8 @@ static inline void add_ext(X509 *cert, X509 *issuer, int nid, const char *value)
     X509_EXTENSION_free(ext);
 }
 
-/* days: how long it is still valid; negative: expired. */
+/* Creates a certificate that expires in `days` days, or has already expired if
+ * `days` is negative.  If `ca` is NULL, it is a self-signed CA certificate. */
 static inline X509 *make_cert(EVP_PKEY *key,
                               const char *common_name,
                               const char *san,
@@ -84,7 +85,7 @@ static inline void save_cert(const char *path, X509 *cert)
     fclose(f);
 }
 
-/* Files of one node. */
+/* The paths of one node's TLS files. */
 struct cert_files {
     char *cert, *key, *ca;
 };
@@ -132,7 +133,8 @@ static inline void use_files(ht_config *config, const struct cert_files *files)
     config->tls_ca_file = files->ca;
 }
 
-/* Returns the days until the node's only certificate expires, by its gauge. */
+/* Returns the number of days until the node's only certificate expires,
+ * according to its metrics. */
 static inline long days_left(ht_node *node)
 {
     double end = node_metric(node, "hardtack_certificate_expiry_time_seconds");
@@ -141,14 +143,15 @@ static inline long days_left(ht_node *node)
     return (seconds + (seconds < 0 ? -43200 : 43200)) / 86400;
 }
 
-/* Makes these lines of openssl.cnf the system's policy for the TLS contexts
- * that are made from now on.  NULL stands for no policy. */
+/* Installs these openssl.cnf lines as the system policy for TLS contexts
+ * created from now on.  NULL removes the policy. */
 static inline void set_tls_policy(const char *lines)
 {
     BIO *text = BIO_new(BIO_s_mem());
     CONF *conf = NCONF_new(NULL);
 
-    /* This loads the machine's own file, which would otherwise come later. */
+    /* Load the machine's openssl.cnf now, so that it cannot override ours
+     * later. */
     CHECK(OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1);
     BIO_printf(text,
                "openssl_conf=init\n[init]\nssl_conf=ssl\n"

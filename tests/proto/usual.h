@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* usual.h - compares the decoder's shortcut for the usual fields with its loop,
- * for a test and for the fuzzer. */
+/* usual.h - compares the envelope decoder's fast path with its general loop.  A
+ * test and a fuzzer share this code. */
 #ifndef TESTS_PROTO_USUAL_H
 #define TESTS_PROTO_USUAL_H
 
@@ -11,8 +11,8 @@
 
 #define USUAL_HEAD_BYTES 32
 
-/* Decodes the fields as that member of a NodeMessage.  It writes the outer
- * messages into the bytes before the fields. */
+/* Decodes `fields` as the given member of a NodeMessage.  The headers of the
+ * enclosing messages are written into the bytes before `fields`. */
 static inline ht_err decode_fields(uint32_t member,
                                    uint8_t *fields,
                                    size_t len,
@@ -28,8 +28,8 @@ static inline ht_err decode_fields(uint32_t member,
     return hti_envelope_decode(start, total, ret);
 }
 
-/* Returns whether the fields give the same result behind an unknown field,
- * which leaves all of them to the loop.  They are tried as a Cast, a Call and a
+/* Returns whether the fields decode identically when preceded by an unknown
+ * field, which disables the fast path.  They are tried as a Cast, a Call and a
  * CallReply. */
 static inline bool shortcut_agrees_with_loop(const uint8_t *data, size_t len)
 {

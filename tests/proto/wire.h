@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wire.h - what the tests of proto/ share: vectors as bytes, frames compared,
- * reproducible random numbers. */
+/* wire.h - helpers for the tests of proto/: decoding test vectors, comparing
+ * frames, and reproducible random numbers. */
 #ifndef TESTS_PROTO_WIRE_H
 #define TESTS_PROTO_WIRE_H
 
@@ -70,7 +70,7 @@ static inline void check_text(ht_bytes got, const char *want)
     check_view(got, want, strlen(want));
 }
 
-/* Takes frame. */
+/* Checks that `frame` equals the test vector `id`, and frees it. */
 static inline void check_frame(struct hti_frame *frame, const char *id)
 {
     struct bytes want = vector(id);
@@ -80,7 +80,8 @@ static inline void check_frame(struct hti_frame *frame, const char *id)
     hti_frame_free(frame);
 }
 
-/* xorshift64*: the same on every machine. */
+/* Returns a random number from xorshift64*, which is the same on every
+ * machine. */
 static inline uint64_t draw(uint64_t *seed)
 {
     *seed ^= *seed >> 12;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fixture.h - two sessions in memory, and everything they did.
- *
- * A side records what it was told; its stream is kept whole, so that a test can
- * deliver it in any pieces, alter it, or play it again. */
+/* fixture.h - connects two sessions in memory.  Each *side* records the
+ * callbacks that its session makes.  It also keeps all of its output, so that a
+ * test can deliver it in chunks of any size, alter it or replay it. */
 #ifndef TESTS_SESSION_FIXTURE_H
 #define TESTS_SESSION_FIXTURE_H
 
@@ -16,7 +15,7 @@
 struct stream {
     uint8_t *bytes;
     size_t len, cap;
-    size_t at; /* delivered so far */
+    size_t at; /* bytes delivered so far */
 };
 
 struct side {
@@ -24,21 +23,21 @@ struct side {
     struct hti_identity self;
     struct hti_session_config config;
     struct stream out;
-    ht_err err; /* of the last call that failed */
-    /* answers to give */
+    ht_err err; /* the most recent error */
+    /* What the callbacks return.  The test may set these. */
     enum hti_admission admission;
     ht_err verdict_why, check_peer, check_challenge, on_resume, on_open;
     const char *name_refusal;
-    struct hti_resume resume; /* what it says */
+    struct hti_resume resume; /* what on_resume reports */
     bool sync_on_open;
-    /* what was seen */
+    /* What the callbacks have seen. */
     unsigned names, opens, readies, messages, controls, extensions, rtts;
     unsigned peers_checked, challenges_seen, challenges_issued;
     size_t sent_at_open;
     uint64_t rtt_us;
-    struct hti_health own, health; /* of this side, of the peer */
+    struct hti_health own, health; /* this side's, and the peer's */
     struct hti_hello opened;
-    struct hti_envelope last; /* views are gone; for kind and numbers */
+    struct hti_envelope last; /* its pointers dangle; use only the numbers */
     size_t last_what_len;
     uint64_t last_what_sum;
     bool last_owned;
@@ -57,7 +56,7 @@ stream_put(struct stream *stream, const void *data, size_t len)
     stream->len += len;
 }
 
-/* ---- what the owner of a session does ----------------------------------- */
+/* ---- session callbacks -------------------------------------------------- */
 
 static inline void side_send(void *arg, const void *frame, size_t len)
 {
@@ -112,7 +111,7 @@ static inline ht_err side_on_resume(void *arg,
 {
     struct side *side = arg;
 
-    /* An acceptor knows by now what the peer has said. */
+    /* Only an acceptor has seen the peer's resume request by now. */
     CHECK((peer->resume.generation != 0) != side->config.initiator);
     *ret_own = side->resume;
     return side->on_resume;
@@ -218,7 +217,7 @@ static const struct hti_session_ops side_ops UNUSED = {
 
 /* ---- sides -------------------------------------------------------------- */
 
-/* cookies and ractor: NULL-terminated lists, or NULL. */
+/* Creates a keyring.  Each argument is a NULL-terminated list, or NULL. */
 static inline struct hti_keyring *ring_of(const char *const *cookies,
                                           const char *const *ractor)
 {
@@ -243,8 +242,8 @@ static inline struct hti_keyring *ring_one(const char *cookie)
     return ring_of(cookies, NULL);
 }
 
-/* Node a dials, node b is dialled; as in the vectors of the specification.
- * Takes the ring. */
+/* Sets up a side as node_a if it dials, and otherwise as node_b, matching the
+ * specification's test vectors.  Takes ownership of `ring`. */
 static inline void
 side_init(struct side *side, bool initiator, struct hti_keyring *ring)
 {
@@ -306,9 +305,10 @@ static inline bool side_is(const struct side *side,
     return hti_session_state(side->session) == state;
 }
 
-/* ---- between two -------------------------------------------------------- */
+/* ---- moving bytes between two sides ------------------------------------- */
 
-/* Move up to n bytes; false: there were none, or they were refused. */
+/* Delivers up to `n` bytes.  Returns false if there were none, or if the
+ * receiver refused them. */
 static inline bool
 deliver(struct side *from, struct side *to, uint64_t now_ms, size_t n)
 {
@@ -321,7 +321,7 @@ deliver(struct side *from, struct side *to, uint64_t now_ms, size_t n)
     if (n == 0 || side_is(to, HTI_SESSION_CLOSED)) {
         return false;
     }
-    /* In a block of its own, so that reading past it is seen. */
+    /* Copy into an exact-size block, so that a sanitizer sees any overread. */
     piece = malloc(n);
     CHECK(piece != NULL);
     memcpy(piece, out->bytes + out->at, n);
@@ -331,7 +331,8 @@ deliver(struct side *from, struct side *to, uint64_t now_ms, size_t n)
     return err == HT_OK;
 }
 
-/* Until both are quiet; when one closes the other sees the end. */
+/* Exchanges bytes until both sides are quiet.  If one side has closed, the
+ * other then sees the end of the stream. */
 static inline void
 converse(struct side *a, struct side *b, uint64_t now_ms, size_t piece)
 {
@@ -355,7 +356,7 @@ static inline void meet(struct side *a, struct side *b, uint64_t now_ms)
     converse(a, b, now_ms, SIZE_MAX);
 }
 
-/* Two of a cluster with one cookie, open. */
+/* Opens a session between two sides that share a cookie. */
 static inline void pair_open(struct side *a, struct side *b)
 {
     side_init(a, true, ring_one("a cookie that is long enough"));
@@ -391,7 +392,7 @@ feed_hex(struct side *side, uint64_t now_ms, const char *hex)
     return side_feed(side, now_ms, bytes, n);
 }
 
-/* What the side has sent since the last call is this. */
+/* Checks that the side's undelivered output equals `hex`, and consumes it. */
 static inline void expect_hex(struct side *side, const char *hex)
 {
     uint8_t bytes[512];
@@ -403,7 +404,7 @@ static inline void expect_hex(struct side *side, const char *hex)
     out->at = out->len;
 }
 
-/* The length of the frame at p. */
+/* Returns the length of the frame at `p`, including its header. */
 static inline size_t frame_len(const uint8_t *p)
 {
     uint64_t n = 0;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_app.h - the store and its clients, for the simulation of Raft. */
+/* kv_app.h - runs the key-value store and its clients as the application in the
+ * Raft simulation (raft_sim.h). */
 #ifndef TESTS_SIM_KV_APP_H
 #define TESTS_SIM_KV_APP_H
 
@@ -10,11 +11,11 @@ struct kv_app;
 extern const struct rsim_app kv_sim_app;
 
 struct kv_app *kv_app_new(void);
-/* Before it runs. */
+/* Call this before the simulation runs. */
 void kv_app_begin(struct kv_app *app, struct rsim *sim);
 void kv_app_free(struct kv_app *app);
-/* The number of answered operations, of repeated requests, and of times that
- * the lock was taken. */
+/* Reports how many operations were answered, how many requests were retried,
+ * and how many times the lock was acquired. */
 void kv_app_counts(const struct kv_app *app,
                    uint64_t *ret_answered,
                    uint64_t *ret_again,

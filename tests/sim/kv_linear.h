@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_linear.h - checks whether what clients saw of one key is linearizable: the
- * operations can have happened one after the other, each between its start and
- * its end.
+/* kv_linear.h - checks that the history of one key is linearizable: that the
+ * operations could have taken effect one at a time, each between its start and
+ * its end.  It uses Wing and Gong's search with Lowe's cache, which tries every
+ * order that the times allow, but never revisits a combination of completed
+ * operations and current value.
  *
- * This is Wing and Gong's search with Lowe's cache: it tries all orders that
- * the times allow, but no combination of finished operations and value twice.
- * An operation without an answer may have happened at any time after its start,
- * or never.
- *
- * A value is a number that is written only once; 0 means "no such key". */
+ * An operation that got no reply may have taken effect at any time after its
+ * start, or never.  Values are numbers, each written only once, and 0 means
+ * that the key does not exist. */
 #ifndef TESTS_SIM_KV_LINEAR_H
 #define TESTS_SIM_KV_LINEAR_H
 
@@ -16,13 +15,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LINEAR_OPS_MAX 256u /* of one key */
+#define LINEAR_OPS_MAX 256u /* per key */
 
 enum linear_kind {
-    LINEAR_READ,  /* result: the value */
-    LINEAR_WRITE, /* value */
-    LINEAR_DEL,   /* result: whether it was there */
-    LINEAR_SWAP,  /* value, if it was expected; result: whether it was */
+    LINEAR_READ,  /* `result` is the value read */
+    LINEAR_WRITE, /* writes `value` */
+    LINEAR_DEL,   /* `result` is whether the key existed */
+    LINEAR_SWAP,  /* replaces `expected` with `value`; `result` is success */
 };
 
 struct linear_op {
@@ -30,11 +29,11 @@ struct linear_op {
     uint64_t value;
     uint64_t expected;
     uint64_t result;
-    uint64_t begin; /* both in one order, no two alike */
-    uint64_t end;   /* UINT64_MAX: no answer */
+    uint64_t begin; /* logical times, unique across all begins and ends */
+    uint64_t end;   /* UINT64_MAX if there was no reply */
 };
 
-/* ops in any order; it is sorted. */
+/* Returns whether the history is linearizable.  Sorts `ops` in place. */
 bool linear_check(struct linear_op *ops, size_t count);
 
 #endif /* TESTS_SIM_KV_LINEAR_H */

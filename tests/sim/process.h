@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* process.h - subprocesses for simulated nodes, and the whole stop of a process
- * under ht_run().
+/* process.h - subprocesses for simulated nodes, and the full shutdown sequence
+ * that ht_run() performs.
  *
- * A subprocess runs on a hidden node of the simulation that has no links.  Its
- * records pass through the real uplink and the real parent, in pieces and after
- * random delays.  This file takes the place of the sockets, and of the manager
- * that starts and signals the process. */
+ * A subprocess runs on a hidden simulated node that has no links.  Its records
+ * pass through the real uplink and the real parent, in fragments and after
+ * random delays.  This file replaces only the sockets, and the manager that
+ * starts and signals the process. */
 #ifndef TESTS_SIM_PROCESS_H
 #define TESTS_SIM_PROCESS_H
 
@@ -29,7 +29,8 @@ struct sim_process {
 void sim_process_start(struct sim_process *p);
 /* Stops a node and its subprocess `p`, which may be NULL, as SIGTERM does.
  * Call it from a task of that node (sim/task.h), and then call
- * sim_node_close().  Returns HT_ETIMEDOUT if either has reported a cut. */
+ * sim_node_close().  Returns HT_ETIMEDOUT if either of them had to cut work
+ * short. */
 ht_err sim_process_stop(struct sim_node *n, struct sim_process *p);
 
 #endif /* TESTS_SIM_PROCESS_H */

@@ -1,26 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raft_sim.h - groups of Raft members in one thread: the real core, log,
- * snapshots and jobs, on the time and the drives of sim/, from one seed.  There
- * are no nodes, because their links would hide most faults of the network;
- * test_store.c has them.
+/* raft_sim.h - a deterministic simulation of a Raft group in one thread.  It
+ * runs the real core, log, snapshots and jobs on the clock and drives of sim/.
+ * It does not use whole nodes, because their links would hide most network
+ * faults; test_store.c covers those.
  *
- * Messages are lost, delayed, doubled and reordered.  Members lose contact in
- * one or both directions, stand still, crash and come back; then their disks
- * have lost what was not synced.  Disks are slow, full, or damaged in ways that
- * must be detected.  Members also join, leave and hand over the lead.
+ * Messages are lost, delayed, duplicated and reordered.  Members are
+ * partitioned in one or both directions, pause, and crash and restart, losing
+ * unsynced data.  Disks become slow or full, or suffer damage that must be
+ * detected.  Members also join, leave and transfer leadership.
  *
- * After every event, Raft's five safety properties are checked over all
- * members, and also that all answers were true: acknowledged commands exist,
- * and reads see everything that was answered before.  A violation is printed
- * with the seed, and ends the process.
+ * After every event, the simulation checks Raft's five safety properties across
+ * all members.  It also checks the replies: an acknowledged command must exist,
+ * and a read must see everything acknowledged before it.  A violation is
+ * printed with the seed, and ends the process.
  *
- * The program supplies the state machine and its clients: struct rsim_app. */
+ * The test program supplies the state machine and its clients in a struct
+ * rsim_app. */
 #ifndef TESTS_SIM_RAFT_SIM_H
 #define TESTS_SIM_RAFT_SIM_H
 
 #include "addons/store/raft/core/core.h"
 
-/* Including those that are never members at the same time. */
+/* The maximum number of members over a whole run, not just at one time. */
 #define RSIM_MEMBERS_MAX 9
 
 struct rsim;
@@ -39,9 +40,9 @@ struct rsim_app {
 
 struct rsim_options {
     uint64_t seed;
-    unsigned members; /* 0: 3, 5 or 7 from the seed */
+    unsigned members; /* 0 lets the seed choose 3, 5 or 7 */
     bool trace;
-    const struct rsim_app *app; /* NULL: a checked list of commands */
+    const struct rsim_app *app; /* NULL for the built-in list of commands */
     void *app_arg;
     /* Changes the settings of a member that starts.  May be NULL. */
     void (*configure)(struct hts_core_config *config);
@@ -50,27 +51,28 @@ struct rsim_options {
 struct rsim *rsim_new(const struct rsim_options *options);
 void rsim_free(struct rsim *sim);
 
-/* Runs with faults for that time, and then without, until all members agree and
- * have applied a new command.  Returns false, and prints why, if that takes too
- * long. */
+/* Runs with faults for `for_ms`, and then without faults until all members
+ * agree and have applied a new command.  If that takes too long, prints why and
+ * returns false. */
 bool rsim_run(struct rsim *sim, uint64_t for_ms);
-/* The disk of a healthy group's leader hangs.  Returns false if no other member
- * takes over. */
+/* Hangs the disk of a healthy group's leader, and returns whether another
+ * member takes over. */
 bool rsim_survives_hung_disk(struct rsim *sim);
-/* A healthy group's leader falls silent.  Returns after how many election
- * timeouts another member leads. */
+/* Silences a healthy group's leader, and returns how long it takes to elect
+ * another, in election timeouts. */
 double rsim_time_to_replace_leader(struct rsim *sim);
-/* A hash over everything that happened. */
+/* Returns a hash of everything that has happened in the run. */
 uint64_t rsim_signature(const struct rsim *sim);
 
-/* For an app. */
+/* Helpers for implementing a struct rsim_app. */
 uint64_t rsim_random(struct rsim *sim, uint64_t below);
 uint64_t rsim_now_us(const struct rsim *sim);
 bool rsim_alive(const struct rsim *sim, unsigned member);
 unsigned rsim_members(const struct rsim *sim);
 void *rsim_machine(const struct rsim *sim, unsigned member);
 bool rsim_leads(const struct rsim *sim, unsigned member);
-/* Like those of hardtack/raft.h.  The simulation flushes after a callback. */
+/* These work like their counterparts in hardtack/raft.h.  The simulation
+ * flushes the member after each callback. */
 ht_err rsim_propose(struct rsim *sim,
                     unsigned member,
                     ht_bytes command,
@@ -78,7 +80,7 @@ ht_err rsim_propose(struct rsim *sim,
                     void *arg);
 ht_err
 rsim_read(struct rsim *sim, unsigned member, ht_raft_ready_fn ready, void *arg);
-/* Prints a violation with the seed, and how to replay it; ends the process. */
+/* Prints a violation, the seed and how to replay it, and ends the process. */
 void rsim_breach(const struct rsim *sim, const char *format, ...)
     __attribute__((format(printf, 2, 3), noreturn));
 

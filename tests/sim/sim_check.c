@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim_check.c - what must hold in a simulated cluster. */
+/* sim_check.c - checks the invariants of a simulated cluster. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,7 +91,8 @@ static bool same(struct sim *sim,
     return true;
 }
 
-/* Whatever n finds under the name must be local's actor of that name. */
+/* Checks that looking up `text` on `n` finds the actor registered as `name` on
+ * `local`, or finds nothing if `local` is NULL. */
 static void check_found(struct sim_node *n,
                         const char *text,
                         const struct sim_node *local,
@@ -137,7 +138,8 @@ static void check_key(struct sim *sim, const char *group, unsigned key)
     }
 }
 
-/* If several nodes have the name, all others must find it on the same one. */
+/* If several nodes have an actor with this name, all the other nodes must
+ * resolve the name to the same one. */
 static void check_name(struct sim *sim, const char *name)
 {
     const struct sim_node *first = NULL;
@@ -211,7 +213,8 @@ bool sim_check_settled(struct sim *sim)
         struct sim_conn *conn;
         unsigned live = 0;
         TAILQ_FOREACH (conn, &sim->conns, entry) {
-            /* A handshake may be under way: a node may dial itself. */
+            /* Count only open links, since a node may be in the middle of
+             * dialling itself. */
             for (unsigned i = 0; i < 2; i++) {
                 live += conn->end[i].link_conn != NULL &&
                         hti_link_conn_is_open(conn->end[i].link_conn);

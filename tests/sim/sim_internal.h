@@ -22,14 +22,14 @@ struct sim_last_cast {
     uint64_t seq;
 };
 
-/* Of one life of a node. */
+/* The workload's bookkeeping for one incarnation of a node. */
 struct sim_books {
     ht_ref client;
     uint64_t calls_started;
     uint64_t calls_ended;
     uint64_t timers_started;
     uint64_t timers_fired;
-    bool computes; /* the client does, and handles nothing else */
+    bool computes; /* the client is inside a long handler */
     uint64_t casts;
     struct sim_last_cast last_casts[SIM_TARGETS_MAX]; /* by a hash of the ref */
     struct sim_monitor monitors[SIM_MONITORS_MAX];    /* not fired yet */
@@ -37,17 +37,18 @@ struct sim_books {
     /* Senders that were refused and wait to be told. */
     ht_ref waits[SIM_WAITS_MAX];
     size_t waits_count;
-    unsigned downs; /* links that it has lost */
+    unsigned downs; /* the number of links lost */
 };
 
 struct sim_work {
     struct sim sim;
     struct sim_books books[SIM_NODES_MAX + SIM_CLIENTS_MAX];
-    const struct sim_node *sick; /* if set, no other pair may go down */
-    unsigned computing; /* handlers that run the simulation inside themselves */
+    const struct sim_node
+        *sick;          /* if set, only this node's links may go down */
+    unsigned computing; /* long handlers in progress */
 };
 
-/* Of a simulation that sim_new() has made. */
+/* `sim` must have been created by sim_new(). */
 static inline struct sim_work *sim_work(struct sim *sim)
 {
     return (struct sim_work *)sim;
@@ -59,14 +60,13 @@ static inline struct sim_books *sim_books(const struct sim_node *n)
 }
 
 /* sim_work.c */
-#define SIM_NAMES 6 /* that actors of every node take and lose */
+#define SIM_NAMES 6 /* names that all nodes' actors compete for */
 void sim_work_name(unsigned i, char buf[16]);
 #define SIM_GROUPS 3
 void sim_work_group(unsigned i, char buf[16]);
 void sim_work_start(struct sim_node *n);
 void sim_work_act(struct sim_node *n);
-/* All nodes are back and settled: checks that a node's records are
- * consistent. */
+/* Checks a node's bookkeeping, once all nodes are back up and have settled. */
 void sim_work_check(struct sim_node *n);
 
 #endif /* TESTS_SIM_SIM_INTERNAL_H */

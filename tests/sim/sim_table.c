@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim_table.c - the simulated database, and the driver that leads to it. */
+/* sim_table.c - the simulated database, and the driver through which nodes
+ * reach it. */
 #include "tests/sim/sim_table.h"
 
 #include <stdio.h>
@@ -16,13 +17,13 @@
 
 struct database {
     uint64_t created_ms, n, wall_ms, first, saved;
-    bool replaced; /* since the last append */
+    bool replaced; /* has failed over since the last append */
     ht_bytes state;
     struct hts_table_entry log[ENTRIES_MAX];
 };
 
 struct statement {
-    struct database *database; /* NULL: there is no statement */
+    struct database *database; /* NULL if there is no statement */
     char method[16];
     ht_bytes args;
 };
@@ -111,8 +112,9 @@ static void load(struct database *db, ht_args *rows)
             db->state);
 }
 
-/* Returns whether the log has the anchor.  Some replies are cut short, and
- * those of statements that lock may have no entry. */
+/* Returns the entries after the anchor (entry `n` with this id), and whether
+ * the log contains it.  Replies are sometimes truncated.  If the statement
+ * locks, the reply may even be empty. */
 static bool poll_log(const struct database *db,
                      uint64_t n,
                      uint64_t id,
@@ -308,7 +310,8 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
                     NULL);
 }
 
-/* A member that was away for some seconds needs the snapshot. */
+/* Takes snapshots often, so that a member needs one after a few seconds
+ * away. */
 static ht_err configure(ht_config_file *file, unsigned node, void *arg)
 {
     static const char *const lines[][3] = {{"postgres sim", "url", "none"},

@@ -31,8 +31,7 @@ struct numbered {
     uint32_t pad;
     uint64_t incarnation;
     uint64_t seq;
-    uint64_t after; /* the last one that was accepted for this target; 0: not
-                       known */
+    uint64_t after; /* previous seq accepted for this target; 0 if unknown */
 };
 
 struct sender {
@@ -123,7 +122,7 @@ static const ht_behavior worker = {
     .terminate = worker_terminate,
 };
 
-/* Another actor of the node loses the name. */
+/* Gives the actor a random name, taking it from any local actor that has it. */
 static void give_name(struct sim_node *n, ht_ref ref)
 {
     char name[16];
@@ -152,7 +151,7 @@ static void spawn_worker(struct sim_node *n)
     }
 }
 
-/* ---- the client: one a node, does what its node is told ----------------- */
+/* ---- the client: one per node, which acts on the simulation's orders ---- */
 
 static void check_alone(struct sim_node *n)
 {
@@ -198,13 +197,13 @@ static void client_call(ht_actor *self, struct sim_node *n)
     }
 }
 
-/* ---- a handler that takes long ------------------------------------------ */
+/* ---- a long-running handler --------------------------------------------- */
 
-/* So many may run the simulation inside themselves. */
+/* The maximum number of nested handlers that run the simulation themselves. */
 #define COMPUTING_MAX 4
 #define TICKS         10
 
-/* Another actor of the node, which goes on meanwhile. */
+/* Another actor on the same node, which must keep running meanwhile. */
 struct ticker {
     uint32_t ms;
     unsigned ticks;
@@ -239,7 +238,9 @@ static void start_timer(ht_actor *self, struct sim_node *n, uint32_t ms)
     }
 }
 
-/* Its scheduler is taken, so everything goes on, this node too. */
+/* Simulates a long handler.  It loses its scheduler and runs the simulation
+ * from inside the handler, so that all nodes keep running, including this
+ * one. */
 static void client_compute(ht_actor *self, struct sim_node *n)
 {
     struct ticker ticker = {.ms = 1 + sim_below(n->sim, 800)};
@@ -268,10 +269,10 @@ static void client_compute(ht_actor *self, struct sim_node *n)
     client_call(self, n);
 }
 
-/* ---- books -------------------------------------------------------------- */
+/* ---- bookkeeping -------------------------------------------------------- */
 
-/* Notes a monitor.  It must fire only once: one that fires and is not noted is
- * an error. */
+/* Records a monitor.  The record is removed when the monitor fires, so that
+ * firing twice is detected. */
 static void book_monitor(struct sim_node *n, uint64_t id, ht_ref ref)
 {
     sim_books(n)->monitors[sim_books(n)->monitors_count++] =
@@ -295,7 +296,8 @@ static void book_down(struct sim_node *n, uint64_t id, ht_ref ref)
                   (unsigned long long)id);
 }
 
-/* Asking again for the same target, before an answer, counts once. */
+/* Records a wait for a writable event.  Repeated requests for the same target
+ * count as one, until the event arrives. */
 static void book_wait(struct sim_node *n, ht_ref ref)
 {
     for (size_t i = 0; i < sim_books(n)->waits_count; i++) {
@@ -352,10 +354,11 @@ void sim_work_check(struct sim_node *n)
     }
 }
 
-/* ---- what it is told to do ---------------------------------------------- */
+/* ---- the client's actions ----------------------------------------------- */
 
-/* The numbers only increase, whatever is lost, because order is checked and not
- * delivery.  Some messages are large, so that they are sent in pieces. */
+/* Sends a few numbered casts.  The numbers keep increasing even if casts are
+ * lost, because we check order rather than delivery.  Some casts are large
+ * enough to be fragmented. */
 static void client_cast(ht_actor *self, struct sim_node *n)
 {
     const unsigned len_max = 300 * 1024;
@@ -367,8 +370,8 @@ static void client_cast(ht_actor *self, struct sim_node *n)
     if (!pick(n, &to)) {
         return;
     }
-    /* Sometimes send more than a small outbox accepts.  Whoever is refused asks
-     * to be told. */
+    /* Sometimes send more than a small outbox accepts.  A sender that is
+     * refused asks for a writable event. */
     if (sim_below(n->sim, n->sim->outbox_bytes_max < len_max ? 5 : 20) == 0) {
         len += sim_below(n->sim, len_max);
     }
@@ -472,7 +475,7 @@ void sim_work_start(struct sim_node *n)
     }
 }
 
-/* End, or move to another group, a local member. */
+/* Kills a random local group member, or moves it to a random group. */
 static void disturb(struct sim_node *n, bool leave)
 {
     char group[16];
@@ -500,7 +503,7 @@ void sim_work_act(struct sim_node *n)
     static const char *const orders[] = {"call", "cast", "monitor", "stop",
                                          "compute"};
     unsigned what = sim_below(n->sim, 21);
-    /* More workers begin than end, which would slow a long run down. */
+    /* Workers start faster than they end, so cap them in a long run. */
     bool has_enough =
         sim_work(n->sim)->sick != NULL &&
         ht_group_local_members(n->node, NULL, "group0", NULL, 0) > 1;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* contract.h - what every storage of entities must do (ht_entity_storage).
- *
- * A test program sets `subject`, and runs contract_run().  Thread: the test's.
- */
+/* contract.h - conformance tests for entity storages (ht_entity_storage).  A
+ * test program fills in `subject` and calls contract_run().  Call these
+ * functions only from the test's thread. */
 #ifndef TESTS_STORAGE_CONTRACT_H
 #define TESTS_STORAGE_CONTRACT_H
 
@@ -11,7 +10,7 @@
 #include "addons/entity/storage/storage.h"
 #include "tests/node/fixture.h"
 
-/* The storage must take these types. */
+/* The storage must accept these entity types. */
 #define TYPE       "cart"
 #define OTHER_TYPE "cart2"
 
@@ -19,15 +18,16 @@ extern struct subject {
     ht_node *node;
     const ht_entity_storage *storage;
     void *arg, *other_arg; /* for the two types */
-    /* Gives the shard to a new owner.  NULL: any greater number is a token. */
+    /* Gives the shard a new owner, and returns its token.  If NULL, any greater
+     * number will do as a token. */
     uint64_t (*new_token)(const ht_entity_shard *shard);
     const struct hte_rows_storage *rows;
 } subject;
 
-/* Returns how many tests have failed. */
+/* Runs the conformance tests, and returns the number of failures. */
 int contract_run(const char *name);
 
-/* ---- for more tests of one storage -------------------------------------- */
+/* ---- helpers for the tests of a particular storage ---------------------- */
 
 /* Spawns the actor that makes the requests on subject.node.  contract_run()
  * does this itself. */
@@ -47,30 +47,30 @@ struct request {
         ROWS
     } kind;
     ht_entity_shard shard;
-    ht_entity_record record; /* READ: its id; DUE: its due_ms */
-    ht_bytes changes;        /* of rows, for WRITE and APPEND */
+    ht_entity_record record; /* READ uses only id, and DUE only due_ms */
+    ht_bytes changes;        /* row changes, for WRITE and APPEND */
     struct hte_range range;  /* for ROWS */
 
     atomic_int answers;
     ht_err err;
     bool repeated;
     size_t count;
-    ht_entity_record *records; /* copies */
+    ht_entity_record *records; /* copies of the records returned */
 };
 
-/* Makes the request in a turn of an actor, and does not wait. */
+/* Starts the request from an actor, without waiting for the reply. */
 void request_begin(struct request *request);
-/* Waits for the answer.  As a host does, it asks again after errors that decide
- * nothing, such as a timeout on a busy machine. */
+/* Waits for the reply.  Like a real host, it retries after inconclusive errors,
+ * such as a timeout on a busy machine. */
 ht_err request_end(struct request *request);
 /* Frees the records of the answer. */
 void free_records(struct request *request);
-/* request_end() for a write, whose outcome it checks. */
+/* Calls request_end() for a write, and checks the outcome. */
 void check_written(struct request *request, ht_err expected);
 
-/* A shard that no test has used, opened. */
+/* Opens and returns a shard that no test has used yet. */
 ht_entity_shard new_shard(void);
-/* Returns the shard with a new token, opened. */
+/* Reopens the shard with a new token, as a new owner would, and returns it. */
 ht_entity_shard taken_over(ht_entity_shard shard);
 ht_err open_shard(ht_entity_shard shard);
 struct request write_of(ht_entity_shard shard,
@@ -84,7 +84,7 @@ struct request piece_of(ht_entity_shard shard,
                         const char *text);
 /* Writes or appends, and checks the outcome. */
 void check_write(struct request request, ht_err expected);
-/* number 0: there is no record. */
+/* Reads a record and checks it.  A `number` of 0 expects no record. */
 void check_read(ht_entity_shard shard,
                 const char *id,
                 uint64_t number,
@@ -120,9 +120,9 @@ int contract_run_rows(const char *name);
 /* A write to an entity that has the rows a=1 and b=1. */
 struct rows_case {
     const char *id;
-    struct hte_row changes[4]; /* up to the first without a key */
+    struct hte_row changes[4]; /* ends at the first one without a key */
     ht_err err;       /* HT_EDENIED makes the write skip a record number */
-    const char *rows; /* afterwards, as check_rows() expects them */
+    const char *rows; /* the rows expected afterwards; see check_rows() */
 };
 /* Creates the entities, starts all their writes at once, and checks the rows.
  * PostgreSQL then gets the writes that follow the first as one batch. */
@@ -130,14 +130,15 @@ void check_concurrent_changes(ht_entity_shard shard,
                               const struct rows_case *cases,
                               size_t count);
 
-/* Works like check_write(), with changes of rows.  Returns whether the storage
- * has reported a finished clearing. */
+/* Like check_write(), but the write also changes rows.  Returns whether the
+ * storage reported that a clear has finished. */
 #define CHANGE(write, expected, ...)                                           \
     check_changes(write, expected, (struct hte_row[]){__VA_ARGS__, {0}})
 bool check_changes(struct request write,
                    ht_err expected,
                    const struct hte_row *changes);
-/* expected has "KEY=VALUE " for each row, but ends with "+" if more follow. */
+/* Checks the rows in a range.  `expected` lists each as "KEY=VALUE ", and ends
+ * with "+" if more rows follow. */
 void check_rows(ht_entity_shard shard,
                 const char *id,
                 struct hte_range range,

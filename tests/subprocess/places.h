@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* places.h - runs a case with its actors a and b in each pair of places: the
- * parent, two subprocesses and another node.  The pairs without a subprocess
- * show that the expected result is that of an ordinary actor. */
+/* places.h - EVERYWHERE() defines a test that runs once for every placement of
+ * the actors `a` and `b`.  Each can be in the parent, in either of two
+ * subprocesses, or on another node.  The placements without a subprocess
+ * confirm that the test expects what ordinary actors do. */
 #ifndef TESTS_SUBPROCESS_PLACES_H
 #define TESTS_SUBPROCESS_PLACES_H
 
@@ -9,7 +10,7 @@
 
 static struct witness a, b, c;
 static enum place place_a, place_b;
-static ht_ref to_b, to_a; /* as a and b see each other */
+static ht_ref to_b, to_a; /* a's ref for b, and b's ref for a */
 
 static void everywhere(void (*test)(void))
 {

@@ -189,7 +189,7 @@ ht_ref ref_for(ht_node *node, const struct witness *w)
     return ref;
 }
 
-/* All nodes have this one thread, so no other can be running the actor. */
+/* All nodes run on this thread, so the actor cannot be running elsewhere. */
 ht_actor *witness_enter(const struct witness *w)
 {
     hti_thread.actor = hti_actor_find(w->node, w->ref.pid);

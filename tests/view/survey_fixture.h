@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* survey_fixture.h - a survey, the answers that a test makes up for it, and
- * the view that results. */
+/* survey_fixture.h - lets a test feed made-up replies to a survey of the
+ * cluster, and check the resulting view. */
 #ifndef TESTS_VIEW_SURVEY_FIXTURE_H
 #define TESTS_VIEW_SURVEY_FIXTURE_H
 
@@ -37,12 +37,13 @@ enum {
     DEFAULT_BYTES = 512 * 1024
 };
 
-static double websockets; /* of every node */
-static size_t unlisted; /* ready links that it has after those of its answer */
-static size_t more_metrics;             /* that it has after the usual four */
-static const char *version;             /* of every node */
-static uint64_t uptime_ms;              /* of every node */
-static Hardtack__Admin__LostNode *lost; /* by every node; may be NULL */
+static double websockets;   /* the value that every node reports */
+static size_t unlisted;     /* ready links left out of each reply */
+static size_t more_metrics; /* metrics in addition to the usual four */
+static const char *version; /* reported by every node */
+static uint64_t uptime_ms;  /* reported by every node */
+static Hardtack__Admin__LostNode
+    *lost; /* reported by every node; may be NULL */
 
 static inline void
 metric_init(Hardtack__Admin__Metric *metric, const char *name, double value)
@@ -222,7 +223,8 @@ static inline int tear_down(void **state)
     return 0;
 }
 
-/* a is we, b is connected to us, c to b only. */
+/* Runs one survey of a chain: we are node a, b is connected to us, and c is
+ * connected only to b. */
 static inline void a_round(uint64_t incarnation, uint64_t handled)
 {
     htv_survey_begin(s);
