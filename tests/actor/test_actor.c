@@ -79,7 +79,7 @@ static ht_err fill_a_batch(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-TEST(test_who_waits_runs_before_a_batch_is_written)
+TEST(test_a_queued_actor_runs_before_a_batch_is_written)
 {
     static const ht_behavior behavior = {.handle = fill_a_batch};
     static struct tracer p = {.echo = false};

@@ -111,14 +111,14 @@ static int teardown(void **state)
     return 0;
 }
 
-TEST(test_who_only_sends_is_bound_and_is_not_stolen)
+TEST(test_an_actor_that_only_sends_is_bound_and_is_not_stolen)
 {
     play(2, BATCH, 30);
     CHECK(!hti_sched_peek(node, 0).more);
     CHECK(!hti_sched_steal(node, 0));
 }
 
-TEST(test_who_has_work_of_its_own_stays)
+TEST(test_a_sender_with_work_of_its_own_stays)
 {
     play(5, BATCH, 1000);
     CHECK(!hti_sched_peek(node, 1).more);
@@ -165,7 +165,7 @@ TEST(test_affinity_ends_when_sending_slows)
     CHECK(hti_sched_steal(node, 0));
 }
 
-TEST(test_who_may_be_slow_by_distance_is_bound_on_trial)
+TEST(test_a_sender_that_may_be_slow_by_distance_is_bound_tentatively)
 {
     play(2, BATCH, 400);
     CHECK(!hti_sched_peek(node, 0).more && !hti_sched_steal(node, 0));
@@ -280,7 +280,7 @@ static char mixed(unsigned i)
     return "mfmmpfpmmmf"[i % 11];
 }
 
-TEST(test_those_that_stay_and_others_run_in_order)
+TEST(test_movable_and_immovable_actors_run_in_order)
 {
     play(0, 0, 0);
     settle();

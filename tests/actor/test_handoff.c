@@ -210,7 +210,7 @@ static void compute(ht_actor *self, void *arg)
     CHECK_OK(ht_watch(self, 8, 0, NULL, NULL));
 }
 
-TEST(test_the_others_go_on)
+TEST(test_other_actors_continue_during_a_long_callback)
 {
     tracer_spawn(one.node, &busy, NULL);
     tracer_spawn(one.node, &other, NULL);
@@ -457,7 +457,9 @@ static ht_err start_timer_late(ht_actor *self, const ht_msg *msg, ht_call call)
 
 /* The scheduler's new thread stays inside a query, so the test hangs if the
  * timer, the call or the watch must wait for the end of that round. */
-TEST_WITH(test_who_has_lost_its_scheduler_waits_for_no_callback, NULL, NULL)
+TEST_WITH(test_a_thread_that_has_lost_its_scheduler_waits_for_no_callback,
+          NULL,
+          NULL)
 {
     static const ht_behavior behavior = {.handle = start_timer_late,
                                          .on_event = count_late_timer};

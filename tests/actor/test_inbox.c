@@ -219,7 +219,7 @@ TEST(test_a_batch_keeps_the_order_and_its_limit)
     TRACER_CHECK(&caller, "reply(HT_OK:b) reply(HT_OK:e) ");
 }
 
-TEST(test_the_result_of_a_batch_is_that_of_each)
+TEST(test_the_result_of_a_batch_applies_to_each_message)
 {
     spawn(&batching, (ht_actor_spec){0});
     actor.ret = HT_EARGS;

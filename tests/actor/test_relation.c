@@ -337,7 +337,7 @@ static void watch_nodes(ht_actor *self, void *arg)
     CHECK_OK(ht_monitor_nodes(self, arg != NULL));
 }
 
-TEST(test_node_events_go_to_those_who_asked)
+TEST(test_node_events_go_to_the_actors_that_monitor_nodes)
 {
     ht_event event = {.kind = HT_EVENT_NODE,
                       .u.node = {.event = HT_NODE_READY, .name = "n@h"}};

@@ -187,7 +187,7 @@ TEST(test_a_large_answer_is_kept_not_copied)
 
 /* ---- in ----------------------------------------------------------------- */
 
-TEST(test_casts_come_in_for_those_who_may_be_reached)
+TEST(test_incoming_casts_reach_only_permitted_actors)
 {
     struct hti_view view = view_to(a.ref.pid, "v");
     static struct tracer hidden, secret;

@@ -189,7 +189,7 @@ static ht_err pipe_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 static const ht_behavior pipe_behavior = {.init = pipe_init,
                                           .handle = pipe_handle};
 
-TEST(test_who_watches_a_descriptor_stays_on_its_loop)
+TEST(test_an_actor_that_watches_a_descriptor_stays_on_its_loop)
 {
     ht_ref watcher, hop_ref;
     struct hop hop = {.done = &worked};

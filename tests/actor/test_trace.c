@@ -233,7 +233,7 @@ TEST_WITH(test_traceparent, NULL, NULL)
     }
 }
 
-TEST(test_it_goes_on_in_later_callbacks)
+TEST(test_a_trace_continues_in_later_callbacks)
 {
     start(1, 0);
     cast_in_span("a", plain, "call slow");
@@ -246,7 +246,7 @@ TEST(test_it_goes_on_in_later_callbacks)
     expect(">x(<x())");
 }
 
-TEST(test_it_goes_on_after_a_wait)
+TEST(test_a_trace_continues_after_a_wait)
 {
     start(1, 0);
     cast_in_span("a", waiter, "wait");
@@ -294,7 +294,7 @@ TEST(test_stash_and_batch)
     expect("*c(~batched())");
 }
 
-TEST(test_a_node_that_is_off_hands_it_on)
+TEST(test_a_node_with_tracing_off_passes_the_trace_on)
 {
     ht_trace trace;
 

@@ -57,7 +57,7 @@ TEST(test_long_members_go_first)
     assert_string_equal(state_of(trace_with(2, text)), wanted);
 }
 
-TEST(test_copies_keep_their_own)
+TEST(test_a_held_trace_keeps_its_own_state)
 {
     ht_trace first = trace_with(3, "a=first");
     struct hti_trace_state *held = hti_trace_state_hold(&first);

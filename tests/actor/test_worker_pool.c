@@ -225,7 +225,7 @@ TEST(test_a_key_waits_only_for_its_worker)
     EXPECT(WORK_MS, "4A");
 }
 
-TEST(test_it_grows_and_shrinks)
+TEST(test_a_pool_grows_and_shrinks)
 {
     CHECK_OK(start((ht_pool_spec){.workers_max = 3, .idle_ms = 100}));
     call_each("abcd");

@@ -48,7 +48,7 @@ TEST(test_the_random_part_stays_within_half)
     }
 }
 
-TEST(test_only_a_time_without_trouble_sets_them_back)
+TEST(test_only_a_time_without_failures_resets_the_delay)
 {
     CHECK(again(0) == 50 && again(0) == 100 && again(0) == 200);
     now_ms += 3999; /* it worked, for less than ten times the 400 */
@@ -71,7 +71,7 @@ TEST(test_an_attempt_that_takes_time_to_fail_is_no_success)
     assert_int_equal(pause_ms, 2500);
 }
 
-TEST(test_a_hopeless_one_waits_longest)
+TEST(test_a_hopeless_attempt_gets_the_longest_delay)
 {
     hti_backoff_slow(&backoff, now_ms);
     CHECK(again(0) == 15000 && again(0) == 15000);

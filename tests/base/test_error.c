@@ -30,7 +30,7 @@ TEST(test_no_two_errors_share_a_value)
     }
 }
 
-TEST(test_an_unknown_error_is_named_so)
+TEST(test_an_unknown_error_has_a_placeholder_name_and_text)
 {
     assert_string_equal(ht_errname((ht_err)-77777), "HT_E?");
     assert_string_equal(ht_strerror((ht_err)-77777), "unknown error");

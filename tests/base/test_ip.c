@@ -80,7 +80,7 @@ static bool same_key(const char *a, const char *b)
     return memcmp(keys[0], keys[1], sizeof(keys[0])) == 0;
 }
 
-TEST(test_who_is_behind)
+TEST(test_addresses_of_one_client_share_a_key)
 {
     CHECK(same_key("1.2.3.4", "::ffff:1.2.3.4"));
     CHECK(!same_key("1.2.3.4", "1.2.3.5"));

@@ -34,7 +34,7 @@ static const char *rest(const struct hti_stream *s)
     return text;
 }
 
-TEST(test_bytes_are_kept_until_forgotten)
+TEST(test_bytes_are_kept_until_released)
 {
     struct hti_stream s = {0};
     unsigned released = 0;

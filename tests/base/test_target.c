@@ -15,7 +15,7 @@ means(const char *text, ht_target_kind kind, const char *node, const char *name)
     assert_string_equal(target.name, name);
 }
 
-TEST(test_what_it_means)
+TEST(test_valid_targets_are_parsed)
 {
     means("calculator", HT_TARGET_NAME, "", "calculator");
     means("a:b", HT_TARGET_NAME, "", "a:b");
@@ -36,7 +36,7 @@ static void is_wrong(const char *text)
     assert_string_equal(target.name, "untouched");
 }
 
-TEST(test_what_is_wrong)
+TEST(test_invalid_targets_are_refused)
 {
     static const char *const wrong[] = {
         "",      "group:", "b@host:", "/alice",    "cart/",

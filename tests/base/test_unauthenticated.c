@@ -53,7 +53,7 @@ static unsigned listed(unsigned from, unsigned to)
 }
 
 /* Whoever has proved something stays, however many come that do not. */
-TEST(test_who_proves_most_stays)
+TEST(test_a_connection_that_has_proved_something_stays)
 {
     begin(1000, false);
     for (unsigned i = 0; i < 5; i++) {
@@ -89,7 +89,7 @@ TEST(test_a_newcomer_may_speak)
 }
 
 /* Where connections last, words alone take no place from others. */
-TEST(test_who_was_heard_keeps_a_lasting_place)
+TEST(test_a_lasting_connection_is_not_evicted_by_one_of_equal_rank)
 {
     begin(1000, true);
     for (unsigned i = 0; i < MAX; i++) {
@@ -139,7 +139,7 @@ TEST(test_addresses_have_their_share)
 
 /* The order of the whole table holds for one address, also after its entries
  * have risen and left; and no other address pays. */
-TEST(test_of_an_address_goes_who_proved_least)
+TEST(test_an_address_loses_its_lowest_ranked_connection_first)
 {
     begin(8, false);
     CHECK_OK(add(0, 1, HTI_RANK_SILENT));

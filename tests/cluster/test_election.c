@@ -31,7 +31,7 @@ check_survivor(const struct conn *conns, size_t count, size_t survivor)
     }
 }
 
-TEST(test_one_survives)
+TEST(test_a_single_connection_survives)
 {
     const struct conn conns[] = {{'a', 19}};
 

@@ -43,7 +43,7 @@ TEST(test_we_dial_again)
     }
 }
 
-TEST(test_the_greater_name_wins_and_it_is_theirs)
+TEST(test_the_peers_dial_wins_if_its_name_is_greater)
 {
     start(USUAL);
     dial("erlang:e@h");
@@ -59,7 +59,7 @@ TEST(test_the_greater_name_wins_and_it_is_theirs)
     assert_int_equal(pipe_dials(w), 1);
 }
 
-TEST(test_the_greater_name_wins_and_it_is_ours)
+TEST(test_our_dial_wins_if_our_name_is_greater)
 {
     start(USUAL);
     e.name = f.name = "a@h";
@@ -73,7 +73,7 @@ TEST(test_the_greater_name_wins_and_it_is_ours)
     CHECK_OK(result);
 }
 
-TEST(test_our_late_dial_does_not_end_their_link)
+TEST(test_our_late_dial_does_not_end_the_peers_link)
 {
     start(USUAL);
     dial("erlang:e@h");
@@ -84,7 +84,7 @@ TEST(test_our_late_dial_does_not_end_their_link)
     CHECK_OK(result);
 }
 
-TEST(test_our_dial_waits_for_theirs_but_not_for_ever)
+TEST(test_our_dial_waits_for_the_peers_dial_but_not_for_ever)
 {
     uint64_t begun_ms;
 
@@ -155,7 +155,7 @@ TEST(test_a_hardtack_node_keeps_its_name)
     CHECK(ht_ref_equal(process(&e, 7), ref));
 }
 
-TEST(test_one_of_ours_that_was_met_as_an_erlang_node)
+TEST(test_a_hardtack_node_that_was_first_met_as_an_erlang_node)
 {
     start((struct pipe_opts){.transitive = true});
     e.name = "b@test";

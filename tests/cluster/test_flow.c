@@ -156,7 +156,7 @@ static void hear(void)
     pipe_settle(w);
 }
 
-TEST(test_what_waits_for_it_is_set_aside)
+TEST(test_casts_for_a_full_mailbox_are_parked)
 {
     uint64_t received;
 
@@ -312,7 +312,7 @@ static ht_err cast_and_wait(ht_actor *self, const ht_msg *msg, ht_call call)
 
 /* They wait until the outbox is half empty, and so for all that they have
  * borrowed too.  On a slow line that would exceed their timeout. */
-TEST(test_a_crowd_that_waits_for_room_borrows_little)
+TEST(test_a_crowd_that_waits_for_a_full_outbox_borrows_little)
 {
     static const ht_behavior caster = {.handle = cast_and_wait};
     const uint64_t outbox = UINT64_C(8) << 20;
@@ -338,7 +338,7 @@ static ht_err cast_within_a_second(ht_actor *self, void *result)
 }
 
 /* The outbox is far from half empty, so nothing wakes the sender. */
-TEST(test_a_wait_on_a_slow_line_times_out_only_without_room)
+TEST(test_a_wait_on_a_slow_link_times_out_only_if_the_outbox_stays_full)
 {
     static const ht_behavior caster = {.init = cast_within_a_second};
 

@@ -291,7 +291,7 @@ TEST(test_dialling_oneself_is_refused)
 
 /* By an address that the other one does not know as its own: the dial loses,
  * and its maker learns by the link that there is what it asked for. */
-TEST(test_dialling_who_has_dialled_us_is_answered_at_once)
+TEST(test_dialling_a_peer_that_has_dialled_us_succeeds_immediately)
 {
     for (unsigned i = 0; i < 2; i++) {
         struct pipe_opts alias = {.address = "alias:1"};
@@ -576,7 +576,7 @@ TEST(test_stop_ends_every_link)
 }
 
 /* A connect that waits is answered once when the node stops. */
-TEST(test_stop_answers_who_waits)
+TEST(test_stop_answers_a_pending_connect)
 {
     struct pipe_world *w = pipe_new(24);
     struct pipe_node *a = pipe_start(w, "a", NULL);

@@ -255,7 +255,7 @@ TEST(test_bundles_grow_to_the_length_of_a_run)
     assert_in_range(finish(), HTI_RUN_BYTES_MAX - 60, HTI_RUN_BYTES_MAX);
 }
 
-TEST(test_a_bundle_takes_only_its_share_of_the_free_room)
+TEST(test_a_bundle_takes_only_its_share_of_the_free_budget)
 {
     const size_t max = 4096;
     uint64_t last_added;

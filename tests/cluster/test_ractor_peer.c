@@ -171,7 +171,7 @@ TEST(test_an_actor_that_becomes_a_system_actor_is_out_of_reach)
     pipe_free(w);
 }
 
-TEST(test_its_members_share_one_turn_in_a_group)
+TEST(test_the_members_of_a_ractor_node_share_one_turn_in_a_group)
 {
     unsigned local = 0;
     ht_ref picked;
@@ -477,7 +477,7 @@ TEST(test_a_peer_that_reads_late_gets_all_replies)
 
 /* The replies are more than seven outboxes.  A call with a timeout ends by
  * that, and one without ends with the link. */
-TEST(test_no_call_hangs_if_replies_find_no_room)
+TEST(test_no_call_hangs_if_replies_exceed_their_budget)
 {
     for (unsigned has_timeout = 0; has_timeout < 2; has_timeout++) {
         start();
@@ -550,7 +550,7 @@ static ht_err forward_to_probe(ht_actor *self, const ht_msg *msg, ht_call call)
 }
 
 /* It counts tags for each target, so two calls may have the same. */
-TEST(test_its_calls_are_forwarded_and_are_no_streams)
+TEST(test_the_calls_of_a_ractor_node_are_forwarded_and_are_not_streams)
 {
     static const ht_behavior behavior = {.handle = forward_to_probe};
     struct hti_wire_call call = {

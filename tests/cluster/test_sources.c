@@ -169,7 +169,7 @@ TEST(test_the_list_changes)
     pipe_free(w);
 }
 
-TEST(test_who_waits_is_told)
+TEST(test_a_connect_to_a_list_reports_its_result)
 {
     struct pipe_world *w = pipe_new(40);
     struct pipe_node *a = start(w, "a");

@@ -185,7 +185,7 @@ TEST(test_posts_go_on_when_a_clock_comes_back)
     check_posts_outlast_a_wrong_day(0);
 }
 
-TEST(test_so_do_those_of_entities_that_sleep)
+TEST(test_posts_of_sleeping_entities_go_on_when_a_clock_comes_back)
 {
     check_posts_outlast_a_wrong_day(100);
 }

@@ -71,7 +71,7 @@ static void check_gives_up(const char *to, bool isolated)
     assert_int_equal(world_metric("posts_given_up_total"), 1);
 }
 
-TEST(test_a_post_to_another_gives_up)
+TEST(test_a_post_to_another_entity_gives_up)
 {
     check_gives_up(B, false);
 }
@@ -191,7 +191,7 @@ TEST(test_a_crash_is_no_try)
     CHECK(count_of(0, B) == 1 && count_of(0, A) == 0);
 }
 
-TEST(test_without_otherwise_it_is_set_aside_and_gets_new_tries)
+TEST(test_a_post_without_otherwise_is_set_aside_and_gets_new_tries)
 {
     start_sleepy(2, false);
     post(POSTING(.deed = FAILING(3), .to = TEXT(B), .tries = 2));

@@ -79,7 +79,7 @@ TEST(test_a_reason_that_is_no_utf8_is_repaired)
 }
 
 /* A node closes the link of a peer that sends it such a text. */
-TEST(test_such_a_reason_from_another_node_keeps_the_link)
+TEST(test_invalid_utf8_in_a_reason_from_another_node_keeps_the_link)
 {
     static const ht_behavior behavior = {.handle = maker_handle};
     const ht_actor_spec spec = {.name = "far", .behavior = &behavior};

@@ -136,7 +136,7 @@ TEST(test_each_kind_of_answer)
 }
 
 /* An object goes to the client, and one comes back. */
-TEST(test_a_delivery_is_answered_with_one)
+TEST(test_a_delivery_is_answered_with_a_delivery)
 {
     Hardtack__Client__Delivery question = HARDTACK__CLIENT__DELIVERY__INIT;
     Hardtack__Client__Delivery *said;

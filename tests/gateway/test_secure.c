@@ -203,7 +203,7 @@ TEST(test_the_version_of_the_systems_policy_is_not_lowered)
 }
 
 /* The gateway closes the connection, and sends at most a TLS alert before. */
-TEST(test_who_speaks_plainly_is_refused)
+TEST(test_a_plaintext_client_is_refused)
 {
     enum { ALERT = 0x15, ALERT_BYTES = 7 };
     char answer[256];

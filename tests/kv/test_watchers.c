@@ -87,7 +87,7 @@ TEST(test_times_and_gaps)
 }
 
 /* Ids are in no order, so an actor's first watcher changes.  Pid 0: calls. */
-TEST(test_those_of_one_actor)
+TEST(test_the_watchers_of_one_actor)
 {
     size_t counts[4] = {0};
 

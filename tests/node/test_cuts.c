@@ -304,7 +304,7 @@ TEST(test_cookie)
     run(HT_ENCRYPT_COOKIE, false);
 }
 
-TEST(test_both_dial)
+TEST(test_both_nodes_dial)
 {
     run(HT_ENCRYPT_COOKIE, true);
 }

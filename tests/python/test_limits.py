@@ -101,7 +101,7 @@ class Limits(Case):
         await purchase.pay("slow", timeout=3000, regrets=False)
         self.assertEqual(await until(bank.read), ["slow", "3"])
 
-    async def test_without_otherwise_it_waits_for_an_operator(self):
+    async def test_a_post_without_otherwise_waits_for_an_operator(self):
         node, purchase, _ = await self.start()
         await purchase.pay("bad", tries=3, regrets=False)
         await node.advance(days=1)

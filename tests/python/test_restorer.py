@@ -104,7 +104,7 @@ class Constructors(Case):
 
         self.assertEqual(dataclasses.astuple(again(Before("Ann"), After)), ("Ann", "ann", 3))
 
-    def test_the_constructor_fills_a_new_field_that_is_empty_but_not_one_that_was_saved_so(self):
+    def test_the_constructor_fills_a_new_empty_field_but_not_a_field_that_was_saved_empty(self):
         @dataclass
         class Before:
             name: str

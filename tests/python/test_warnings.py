@@ -56,7 +56,7 @@ class Warnings(Case):
             await node.actor(node.spawn(Mailer()), Mailer).send.cast()
             await until(lambda: any("no such address" in line for line in logged.output))
 
-    async def test_an_actor_that_waits_for_itself_is_told_so(self):
+    async def test_an_actor_that_calls_itself_gets_an_explanation(self):
         node = await self.node()
         mailer = node.actor(node.spawn(Mailer(), name="mailer"), Mailer, timeout=PATIENCE)
         self.assertIn("a call to itself", await mailer.ask_itself())

@@ -161,7 +161,7 @@ TEST(test_a_stream_ends_though_its_cancel_was_forgotten)
     ht_sim_free(sim);
 }
 
-TEST(test_a_stream_ends_though_its_cancel_finds_no_room)
+TEST(test_a_stream_ends_though_its_cancel_meets_a_full_outbox)
 {
     ht_stream stream;
 
@@ -174,7 +174,7 @@ TEST(test_a_stream_ends_though_its_cancel_finds_no_room)
     ht_sim_free(sim);
 }
 
-TEST(test_a_stream_ends_though_its_end_finds_no_room)
+TEST(test_a_stream_ends_though_its_end_meets_a_full_outbox)
 {
     ht_stream stream;
     ht_reply reply;

@@ -232,7 +232,7 @@ static void begin_burst_to_stuck_receiver(uint64_t seed)
     MUST(ht_sim_until(sim, has_set_aside, NULL, PATIENCE_MS));
 }
 
-TEST(test_only_the_casts_to_a_stuck_receiver_are_set_aside)
+TEST(test_only_the_casts_to_a_stuck_receiver_are_parked)
 {
     begin_burst_to_stuck_receiver(1);
     MUST(ht_sim_until(sim, has_burst_arrived, NULL, PATIENCE_MS));

@@ -177,7 +177,7 @@ static void simulate(void (*test)(ht_sim *sim, void *arg), unsigned seeds)
                 seeds, test);
 }
 
-TEST(test_exactly_those_that_miss_publications_are_told)
+TEST(test_exactly_the_subscribers_that_miss_publications_are_told)
 {
     waits = false;
     simulate(flood, 20);

@@ -241,7 +241,7 @@ TEST(test_a_call_without_a_deadline_ends_with_its_caller)
     assert_in_range(first_link()->out.end, 100 * KIB, 110 * KIB);
 }
 
-TEST(test_expired_calls_give_their_room_back)
+TEST(test_expired_calls_release_their_budget)
 {
     struct hti_outbox_stats stats;
 

@@ -151,7 +151,7 @@ TEST(test_quick_members_get_one_copy_no_slower_than_a_copy_each)
     }
 }
 
-TEST(test_a_sender_that_does_not_wait_keeps_its_room)
+TEST(test_a_sender_that_does_not_wait_keeps_its_budget)
 {
     prepare(1, (struct plan){1000, 2, LARGE, .latency_ms = 10});
     start_feeding();
@@ -162,7 +162,7 @@ TEST(test_a_sender_that_does_not_wait_keeps_its_room)
 }
 
 /* The sender also feeds the members on healthy nodes. */
-TEST(test_a_broken_link_has_room_for_an_outbox_of_copies)
+TEST(test_a_broken_link_accepts_an_outbox_of_copies)
 {
     for (uint32_t seed = 1; seed <= 3; seed++) {
         const unsigned fit = OUTBOX_BYTES / 100 / 1000;
@@ -187,7 +187,7 @@ TEST(test_slow_members_behind_a_resumed_link_get_all)
     }
 }
 
-TEST(test_a_frozen_peer_causes_no_timeout_while_the_outbox_has_room)
+TEST(test_a_frozen_peer_causes_no_timeout_until_the_outbox_is_full)
 {
     prepare(1, (struct plan){100, 10, LARGE, .timeout_ms = 100});
     ht_sim_pause(sim, 1, 2000);

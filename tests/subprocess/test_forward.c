@@ -105,7 +105,7 @@ static ht_err shard(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_forward(self, call, &other, "Yours", NULL, 0);
 }
 
-EVERYWHERE(routers_that_forward_to_each_other_get_out_of_a_jam)
+EVERYWHERE(full_routers_that_forward_to_each_other_do_not_deadlock)
 {
     static const ht_behavior behavior = {.handle = shard};
     static struct witness shards[2];

@@ -338,7 +338,7 @@ TEST(test_an_add_on_delays_promotion_and_end)
     ht_process_listen(parent, HT_CHANNEL_TEST, NULL, NULL);
 }
 
-TEST(test_each_bit_of_an_index_tells_stand_ins_apart)
+TEST(test_each_bit_of_an_index_tells_process_proxies_apart)
 {
     const uint64_t process = UINT64_C(200) << HTI_INDEX_BITS;
     ht_node *node = node_at(PARENT);

@@ -104,7 +104,7 @@ static ht_err on_admin(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-TEST(test_only_so_many_calls_are_in_progress)
+TEST(test_the_number_of_calls_in_progress_is_limited)
 {
     static const ht_behavior admin = {.handle = on_admin};
     ht_ref ref = start(), fake;

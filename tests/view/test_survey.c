@@ -196,7 +196,7 @@ TEST(test_a_node_includes_its_subprocesses)
     }
 }
 
-TEST(test_why_from_who_dials)
+TEST(test_the_dialling_node_supplies_the_reason_for_a_down_event)
 {
     a_round(1, 0);
     htv_survey_begin(s);
@@ -275,7 +275,7 @@ TEST(test_links_come_and_go)
     }
 }
 
-TEST(test_through_the_first)
+TEST(test_a_survey_through_the_first_node)
 {
     htv_survey_free(s);
     s = htv_survey_new("a@h", true);
