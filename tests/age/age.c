@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* age.c - runs a row of the table on a simulated cluster (age.h). */
+/* age.c - runs one row on a simulated cluster.  See age.h. */
 #include "tests/age/age.h"
 
 #include <hardtack/kv.h>
@@ -60,7 +60,8 @@ void age_fill_link(ht_node *a, ht_node *b)
 
 static ht_err configure(ht_config_file *file, unsigned node, void *arg)
 {
-    /* A link must survive the month, or its end would free what it has kept. */
+    /* Links must survive the month, or closing them would free any memory that
+     * they had leaked. */
     CHECK_OK(ht_config_set(file, "limits", "silence", "86400s"));
     if (node < row->cluster.members) {
         CHECK_OK(ht_config_set(file, "kv", "history", "16"));
@@ -73,8 +74,8 @@ static ht_err configure(ht_config_file *file, unsigned node, void *arg)
                : HT_OK;
 }
 
-/* Pushes the row's entries out of the store's history and log.  The swap fails,
- * but it fills a file of the log. */
+/* Pushes the row's entries out of the store's history and log.  The swap is
+ * meant to fail: its only purpose is to fill a log file. */
 static void turn_log_over(ht_node *node, int step)
 {
     static const char filler[64 * 1024];
@@ -87,7 +88,8 @@ static void turn_log_over(ht_node *node, int step)
         HT_EEXIST);
 }
 
-/* Heartbeats and snapshots come and go, so the least of many samples counts. */
+/* Measures memory use.  Heartbeats and snapshots make the heap fluctuate, so
+ * take the minimum of many samples. */
 static struct size measure(ht_sim *sim)
 {
     ht_node *node = ht_sim_node(sim, 0);
@@ -143,7 +145,8 @@ void age_check(const struct age_row *checked, age_body *body)
     if (row->begin != NULL) {
         row->begin(sim);
     }
-    /* An empty round brings the buffers that measure() uses to their sizes. */
+    /* Warm up with an empty round, so that the buffers that measure() uses
+     * reach their full size. */
     (void)run_round(sim, config.nodes, 0, body);
     first = run_round(sim, config.nodes, row->count, body);
     second = run_round(sim, config.nodes, row->count, body);

@@ -25,7 +25,7 @@ void *libc_realloc(void *block, size_t size) __asm__("__libc_realloc");
 void *libc_memalign(size_t alignment, size_t size) __asm__("__libc_memalign");
 void libc_free(void *block) __asm__("__libc_free");
 
-/* hti_alloc() keeps no cache in a program that has this symbol. */
+/* Defining this symbol turns off the cache in hti_alloc(). */
 REPLACES_LIBC size_t
 size_of(void *block) __asm__("__sanitizer_get_allocated_size");
 
@@ -83,7 +83,8 @@ REPLACES_LIBC void free(void *block)
 
 int64_t age_heap_bytes(void)
 {
-    /* A mapped block is rounded to pages, and glibc maps fewer over time. */
+    /* Turn off mmap().  Mapped blocks are rounded up to whole pages, and glibc
+     * maps fewer of them over time, which would skew the count. */
     (void)mallopt(M_MMAP_MAX, 0);
     return (int64_t)used;
 }

@@ -202,7 +202,8 @@ struct order {
     struct result *result;
 };
 
-/* The message is in memory that does not last, as a program's would be. */
+/* Frees the message right after the call, so that the test notices if the
+ * library fails to copy it. */
 static ht_err do_call(ht_actor *self, struct probe *probe, void *arg)
 {
     struct order *o = arg;

@@ -30,7 +30,8 @@ ht_bytes machine_command(struct machine *m, Command *command)
     return (ht_bytes){data, len};
 }
 
-/* The reply's bytes, none if it was refused; lent. */
+/* Records the outcome in `m`.  Returns the encoded reply, which points into
+ * `answer`, or no bytes if the request was refused. */
 static ht_bytes note(struct machine *m, ht_bytes answer)
 {
     const uint8_t *bytes = answer.data;
@@ -262,7 +263,7 @@ void machine_found(struct machine *m, uint64_t group, uint64_t revision)
     CHECK(m->error == HTI_KV_DONE);
 }
 
-/* Checked and answered, as a member does it. */
+/* Validates and answers a read, as a real member does. */
 static ht_bytes question(struct machine *m, const Ask *ask)
 {
     struct hti_bytes *answer = &m->kv->answer;

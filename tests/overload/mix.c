@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mix.c - makes a random load from a seed.  It has one or two sorts of actors,
- * each with up to three classes of callers.  The first class of the first sort
- * mostly overloads it.  A change here outdates released.inc. */
+/* mix.c - generates a random load from a seed.  The load has one or two sorts
+ * of actors, each with up to three classes of callers.  The first class usually
+ * overloads the first sort.  Any change here invalidates released.inc. */
 #include <math.h>
 #include <sys/param.h>
 
@@ -43,8 +43,9 @@ static void choose_manners(struct traffic *k, enum sort sort, double cost)
     k->from = between(1, 2000);
 }
 
-/* The actors can handle `capacity` of these calls in a second, and get that
- * share of it.  A minor class may be casts or long polls instead. */
+/* Chooses how a class's calls arrive.  The actors can handle `capacity` such
+ * calls per second, and the class offers `share` times that.  A minor class may
+ * send casts or long polls instead. */
 static void choose_arrivals(struct traffic *k,
                             enum sort sort,
                             double capacity,
@@ -74,7 +75,8 @@ static void choose_arrivals(struct traffic *k,
     }
 }
 
-/* Adds a group with its callers at k, and returns the place after them. */
+/* Adds a group, and its classes of callers starting at `k`.  Returns the next
+ * free class. */
 static struct traffic *add_group(
     struct load *load, struct traffic *k, int group, enum sort sort, int actors)
 {

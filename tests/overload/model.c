@@ -44,13 +44,13 @@ static struct model {
     const struct load *load;
     bool refuses;
     struct outcome outcome;
-    /* Each of these stands for the next arrival of its class. */
+    /* One placeholder per class, for its next arrival. */
     struct call arrivals[CLASSES_MAX];
     uint64_t dice[CLASSES_MAX];
     uint64_t now_ns, backend_free_ns;
     int calls, actors, events, busy_threads, first_of[GROUPS_MAX];
     unsigned pushed, popped;
-    ht_node node; /* It holds only the shared states. */
+    ht_node node; /* holds only the shared overload states */
 } m;
 
 double model_random(uint64_t *state)
@@ -150,8 +150,8 @@ static double lognormal(uint64_t *dice, double sigma)
     return exp(sigma * (normal * sqrt(3) - sigma / 2));
 }
 
-/* A remote call has lost a little time before it has left, and its cancel may
- * travel a little faster. */
+/* Makes one call.  A remote call has used up a little of its timeout before it
+ * is sent, and its cancellation may travel slightly faster than it did. */
 static void call_once(const struct traffic *k, uint64_t *dice)
 {
     int delay_ms = k->trip > 0 && k->timeout != 0 ? below(dice, 4) : 0;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The store in the Raft simulation.  Clients read, write, compare and swap,
- * repeat requests that were not answered, and take a lock.  The results are
- * checked:
+/* kv_app.c - runs the key-value store in the Raft simulation.  Clients read,
+ * write, compare and swap, retry unanswered requests, and compete for a lock.
+ * We check that:
  *
- *   each key's history is linearizable (kv_linear.h);
- *   a repeated request was done once, and got the same answer each time;
- *   by their own clocks, at most one client holds the lock at a time, and each
- *   holder's token is greater than all before. */
+ *   - each key's history is linearizable (kv_linear.h);
+ *   - a retried request takes effect once, and always gets the same reply;
+ *   - by their own clocks, no two clients hold the lock at the same time;
+ *   - each holder's token is greater than all earlier ones. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,15 +21,15 @@
 
 #define CLIENTS     8u
 #define KEYS        6u
-#define AGAIN_MS    800u  /* when to repeat a request without an answer */
-#define LOCK_TTL_MS 2000u /* of the lock's lease */
+#define AGAIN_MS    800u  /* retry an unanswered request after this long */
+#define LOCK_TTL_MS 2000u /* the TTL of the lock's lease */
 #define GROUP       7u    /* any number works */
 #define COMMAND(f)  HARDTACK__KVLOG__COMMAND__OP_##f
 
 struct kv_machine {
     struct kv_app *app;
     struct hts_kv *kv;
-    uint64_t index; /* the last command's */
+    uint64_t index; /* of the last command applied */
     bool leads;
     struct hts_kv_clock clock;
     uint64_t skew_ms; /* offset of its monotonic clock */
@@ -40,7 +40,7 @@ enum what {
     WHAT_PUT,
     WHAT_DEL,
     WHAT_SWAP,
-    WHAT_GRANT, /* for the lock: a lease, the key, keep-alive, release */
+    WHAT_GRANT, /* the lock's steps: get a lease, lock, renew, unlock */
     WHAT_LOCK,
     WHAT_KEEP,
     WHAT_UNLOCK,
@@ -53,20 +53,20 @@ struct client {
     enum what what;
     unsigned key;
     uint64_t sequence;
-    uint64_t value;    /* that it writes */
-    uint64_t expected; /* of a swap: a revision, and the value it was */
+    uint64_t value;    /* the value to write */
+    uint64_t expected; /* for a swap: the expected revision */
     uint64_t expected_value;
     uint64_t begin_us, sent_us;
-    size_t op; /* in its key's history */
-    /* The answer, to compare it with that of a repetition. */
+    size_t op; /* index in the key's history */
+    /* The last reply, to compare with the reply to a retry. */
     uint8_t answer[64];
     size_t answer_len;
-    uint64_t answered; /* the sequence that it is for */
-    /* What it last read from each key. */
+    uint64_t answered; /* the sequence number that it answered */
+    /* What the client last read from each key. */
     uint64_t seen_value[KEYS], seen_revision[KEYS];
     /* The lock. */
     uint64_t lease, token;
-    uint64_t held_until_us; /* by its own clock; 0: it does not hold the lock */
+    uint64_t held_until_us; /* by the client's clock; 0 if not holding it */
     uint64_t asked_us;
 };
 
@@ -79,11 +79,11 @@ struct kv_app {
     struct rsim *sim;
     struct client clients[CLIENTS];
     struct history histories[KEYS];
-    uint64_t value;    /* the last that was written */
-    uint64_t moment;   /* a counter for the order of all starts and ends */
-    uint64_t token;    /* the last of the lock */
-    uint64_t answered; /* operations */
-    uint64_t again;    /* requests that were sent again */
+    uint64_t value;    /* the last value written */
+    uint64_t moment;   /* logical clock for operations' starts and ends */
+    uint64_t token;    /* the lock's latest token */
+    uint64_t answered; /* operations answered */
+    uint64_t again;    /* requests retried */
     uint64_t locked;
 };
 
@@ -114,7 +114,7 @@ static ht_err kv_apply(void *machine,
     (void)time_ms;
     m->index = index;
     if (command.len == 0) {
-        return HT_OK; /* the simulation's own, at the end */
+        return HT_OK; /* an empty command has no effect */
     }
     return hts_kv_apply(m->kv, command, ret_result);
 }
@@ -136,7 +136,7 @@ kv_read(void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
 {
     struct kv_machine *m = machine;
 
-    /* Small pieces, so that commands run in between. */
+    /* Read in small chunks, so that commands run during a snapshot. */
     return hts_kv_snapshot_read(m->kv, cursor, buf, cap < 100 ? cap : 100,
                                 ret_len);
 }
@@ -228,7 +228,7 @@ static void lock_taken(struct client *client, struct rsim *sim, uint64_t token)
 {
     struct kv_app *app = client->app;
     uint64_t now = rsim_now_us(sim);
-    /* The lease began no later than when it was last requested. */
+    /* The lease cannot have started before the client asked for it. */
     uint64_t until = client->asked_us + LOCK_TTL_MS * 1000;
 
     if (until <= now) {
@@ -309,7 +309,8 @@ static void take_done(struct client *client, struct rsim *sim, ht_bytes packed)
     }
 }
 
-/* The request was refused, which never happens to operations on keys. */
+/* Handles a refusal.  Only the lock's operations may be refused, and only
+ * because their lease has ended. */
 static void
 take_refusal(struct client *client, struct rsim *sim, ht_bytes answer)
 {
@@ -347,7 +348,7 @@ static void take(struct sent *sent, ht_bytes answer)
         return;
     }
     if (!client->busy || client->sequence != sent->sequence) {
-        return; /* the client has continued meanwhile */
+        return; /* the client has moved on */
     }
     client->busy = false;
     client->answered = sent->sequence;
@@ -368,7 +369,7 @@ static void on_done(void *arg, ht_err err, ht_bytes result, uint64_t index)
     if (err == HT_OK) {
         take(sent, result);
     } else if (sent->client->sequence == sent->sequence) {
-        sent->client->sent_us = 0; /* repeat it at once */
+        sent->client->sent_us = 0; /* retry immediately */
     }
     free(sent);
 }
@@ -487,7 +488,8 @@ static void fill(struct client *client, struct request *r)
     }
 }
 
-/* As in addons/store/kv/member/member.c, with its ticks. */
+/* Returns the store's time.  This and tick() mirror
+ * addons/store/kv/member/member.c. */
 static uint64_t store_now_ms(const struct kv_machine *m, struct rsim *sim)
 {
     return m->leads ? hts_kv_clock_now(&m->clock, member_now_ms(m, sim))
@@ -559,14 +561,15 @@ send_request(struct client *client, struct rsim *sim, unsigned member)
 static void choose_lock(struct client *client, uint64_t now)
 {
     if (client->held_until_us != 0 && now >= client->held_until_us) {
-        client->held_until_us = 0; /* its own clock says that it must stop */
+        client->held_until_us =
+            0; /* the lease has expired by the client's clock */
     }
     if (client->held_until_us != 0 && client->number % 2 == 0) {
         client->what = WHAT_KEEP;
     } else if (client->held_until_us != 0) {
         client->what = WHAT_UNLOCK;
         client->expected = client->token;
-        client->held_until_us = 0; /* from now on */
+        client->held_until_us = 0; /* stop using the lock before releasing it */
     } else if (client->lease == 0 ||
                now >= client->asked_us + LOCK_TTL_MS * 500) {
         client->what = WHAT_GRANT;

@@ -11,7 +11,7 @@
 /* The start or the end of an operation, in a list sorted by time. */
 struct event {
     struct event *next, *prev;
-    struct event *end; /* of a beginning; NULL in an end */
+    struct event *end; /* the matching end; NULL if this is an end */
     unsigned op;
 };
 
@@ -26,12 +26,13 @@ struct tried {
 struct search {
     const struct linear_op *ops;
     struct event events[2 * LINEAR_OPS_MAX];
-    struct event head; /* its next is the first */
+    struct event head; /* a sentinel before the first event */
     struct tried *tried;
     uint64_t done[WORDS];
 };
 
-/* Whether op can happen when the key has *value; sets *value to the new one. */
+/* Returns whether `op` could take effect while the key holds *value.  If so,
+ * updates *value. */
 static bool happens(const struct linear_op *op, uint64_t *value)
 {
     bool answered = op->end != UINT64_MAX;
@@ -130,7 +131,8 @@ static void put_back(struct event *event)
 
 /* ---- the search --------------------------------------------------------- */
 
-/* Returns false if these operations with this value were tried before. */
+/* Records the current combination of completed operations and value.  Returns
+ * false if it has been tried before. */
 static bool is_new(struct search *search, uint64_t value)
 {
     struct tried *tried = calloc(1, sizeof(*tried));
@@ -163,7 +165,7 @@ static void mark(struct search *search, unsigned op, bool done)
 
 struct step {
     struct event *event;
-    uint64_t value; /* before it */
+    uint64_t value; /* the value before this step */
 };
 
 static bool all_answered_are_done(const struct search *search)
@@ -202,8 +204,8 @@ static bool find_order(struct search *search)
             at = at->next;
             continue;
         }
-        /* The next event is the end of an operation that was not done yet: the
-         * order tried so far is wrong. */
+        /* We have reached the end of an operation that has not taken effect
+         * yet, so the current order is wrong.  Backtrack. */
         if (depth == 0) {
             return false;
         }

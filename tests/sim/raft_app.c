@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The simulation's own state machine: a list of numbered commands.  Its state
- * is their count and a hash.  Each command and read is checked against real
- * time: it must come after everything that was answered before it started. */
+/* raft_app.c - the Raft simulation's default state machine.  Commands are
+ * numbered, and the state is their count and a hash.  Each command and read is
+ * checked against real time: it must be ordered after everything that was
+ * answered before it started. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,21 +18,21 @@ enum fate {
 
 struct command {
     enum fate fate;
-    uint64_t index; /* 0: not applied yet */
+    uint64_t index; /* 0 until it is applied */
 };
 
 struct list_app {
     struct command *commands; /* by number, from 1 */
     size_t count;
     size_t cap;
-    uint64_t seen; /* the highest index that any answer showed */
+    uint64_t seen; /* the highest index that any reply has shown */
     unsigned long acknowledged;
     unsigned long reads;
 };
 
 struct list_machine {
     struct list_app *app;
-    uint64_t index; /* of the last applied */
+    uint64_t index; /* of the last command applied */
     uint64_t count;
     uint64_t hash;
     uint8_t filling[24];
@@ -48,7 +49,7 @@ struct asked {
     struct rsim *sim;
     unsigned member;
     uint64_t number;
-    uint64_t seen; /* when it began */
+    uint64_t seen; /* app->seen when the request started */
 };
 
 static ht_err list_apply(void *machine,
@@ -93,7 +94,7 @@ static ht_err list_open(void *machine, void **ret_cursor)
     return HT_OK;
 }
 
-/* The state, and enough additional bytes for several pieces. */
+/* Reads a snapshot: the state, padded so that it takes several chunks. */
 static ht_err
 list_read(void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
 {
@@ -270,8 +271,8 @@ static void list_act(void *app_arg, struct rsim *sim, unsigned member)
     }
 }
 
-/* All members agree, as the simulation has checked.  Checks that nothing that
- * was answered is missing. */
+/* Checks that members at the same index have the same state, and that no
+ * acknowledged command is missing. */
 static bool list_settled(void *app_arg, struct rsim *sim)
 {
     struct list_app *app = app_arg;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks Raft's five safety properties (figure 3.2 of the dissertation) over
- * all members, after every event. */
+/* raft_check.c - checks Raft's five safety properties (figure 3.2 of the
+ * dissertation) across all members, after every event. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +35,7 @@ static struct rsim_index *at(struct rsim *sim, uint64_t index)
     return &sim->log[index];
 }
 
-/* ---- election safety: one leader a term --------------------------------- */
+/* ---- election safety: at most one leader per term ----------------------- */
 
 static void check_election(struct rsim *sim, struct rsim_member *m)
 {
@@ -61,7 +61,7 @@ static void check_election(struct rsim *sim, struct rsim_member *m)
     sim->leaders[term] = id;
 }
 
-/* ---- leader completeness: it has all that is committed ------------------ */
+/* ---- leader completeness: a leader has every committed entry ------------ */
 
 static void check_complete(struct rsim *sim, struct rsim_member *m)
 {
@@ -152,8 +152,8 @@ static void shadow_trim(struct rsim_member *m, uint64_t first)
     m->shadow_first = first;
 }
 
-/* Updates the copy of the member's log, and checks what is new.  A leader only
- * appends, so it may not replace entries. */
+/* Updates our copy of the member's log, and checks the new entries.  A leader
+ * may only append, and never replace entries. */
 static void check_log(struct rsim *sim, struct rsim_member *m, bool led)
 {
     uint64_t last = hts_core_last(m->core);
@@ -179,8 +179,9 @@ static void check_log(struct rsim *sim, struct rsim_member *m, bool led)
             shadow_cut(m, 0);
         }
     }
-    /* An only voter leads before its term is on disk, and may lead that term
-     * again after a crash.  Until then it neither sends nor stores entries. */
+    /* A sole voter becomes leader before its term is on disk, so it may lead
+     * the same term again after a crash.  It neither sends nor stores entries
+     * until the term is durable. */
     if (hts_core_leads(m->core) && m->core->metas > 0) {
         return;
     }
@@ -195,7 +196,7 @@ static void check_log(struct rsim *sim, struct rsim_member *m, bool led)
     }
 }
 
-/* ---- what is committed stays -------------------------------------------- */
+/* ---- committed entries never change ------------------------------------- */
 
 static void check_commit(struct rsim *sim, struct rsim_member *m)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Injects faults, and lets members join and leave. */
+/* raft_fault.c - injects faults and membership changes into the Raft
+ * simulation. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -25,8 +26,9 @@ static void flush(struct rsim *sim, struct rsim_member *m)
     rsim_after(sim, m, hts_core_flush(m->core, rsim_when(m)));
 }
 
-/* A removed member may come back as it was, to disturb or to be added again, or
- * with a new disk. */
+/* Called when a membership change ends.  A removed member either keeps its old
+ * state, with which it may disrupt the group or be added again, or gets an
+ * empty disk. */
 static void changed(void *arg, ht_err err, const char *text)
 {
     struct rsim *sim = arg;
@@ -182,7 +184,7 @@ void rsim_forge(uint8_t *message)
     }
 }
 
-/* Tells the members that had a link to this one. */
+/* Tells the other running members that their link to `gone` is down. */
 static void link_lost(struct rsim *sim, unsigned gone)
 {
     for (unsigned i = 0; i < sim->count; i++) {
@@ -207,7 +209,7 @@ static void crash(struct rsim *sim, unsigned i)
         return;
     }
     if (rsim_random(sim, 3) == 0) {
-        /* In the middle of an operation. */
+        /* Crash in the middle of a later disk operation. */
         sim_disk_die_after(m->drive.disk, 1 + (unsigned)rsim_random(sim, 30));
         return;
     }
@@ -217,9 +219,9 @@ static void crash(struct rsim *sim, unsigned i)
     }
 }
 
-/* Flips a bit of durable data.  It must be detectable: only one copy of the
- * meta file is hit, and the log only where a later batch says that the record
- * was durable. */
+/* Flips a bit in durable data, but only where the member can detect it: in one
+ * of the two copies in the meta file, or in a log record that a later batch
+ * shows to have been durable. */
 static void damage(struct rsim *sim, unsigned i)
 {
     struct rsim_member *m = &sim->members[i];
@@ -238,7 +240,8 @@ static void damage(struct rsim *sim, unsigned i)
         }
         return;
     }
-    /* The first record of the oldest file, if it is not the last of all. */
+    /* Damage the first record of the oldest file, if a later batch follows
+     * it. */
     m->flip_at = 64 + 25;
     if (rsim_log_has_more(m) &&
         sim_disk_flip(m->drive.disk, m->flip_name, m->flip_at, 3)) {
@@ -355,8 +358,8 @@ static void one_fault(struct rsim *sim)
     }
 }
 
-/* First the group grows to its size; then there are faults, until they are
- * ended. */
+/* Runs at random intervals.  It first grows the group to its full size, and
+ * then injects faults until they are turned off. */
 void rsim_fault(struct rsim *sim)
 {
     struct rsim_event again = {.kind = RSIM_FAULT};

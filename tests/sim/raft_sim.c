@@ -17,7 +17,7 @@
 /* How long the members have to agree once the faults have ended. */
 #define SETTLE_US 60000000u
 
-/* ---- chance, words ------------------------------------------------------ */
+/* ---- randomness and violations ------------------------------------------ */
 
 uint64_t rsim_random(struct rsim *sim, uint64_t below)
 {
@@ -53,7 +53,7 @@ void rsim_post(struct rsim *sim, uint64_t after_us, struct rsim_event event)
     sim_post(&sim->base, &own->event, after_us);
 }
 
-/* ---- what the core asks for --------------------------------------------- */
+/* ---- callbacks from the core -------------------------------------------- */
 
 static void deliver(struct rsim *sim,
                     unsigned from,
@@ -135,7 +135,8 @@ static void __attribute__((format(printf, 4, 0))) say(void *arg,
     (void)level;
     (void)vsnprintf(text, sizeof(text), format, args);
     sim_note(&m->sim->base, "%u %s %s", m->number, id, text);
-    /* No member loses entries here, and no snapshot is damaged. */
+    /* The injected faults never lose durable entries or damage a snapshot, so
+     * these log lines indicate a bug. */
     if (strcmp(id, "HT-RAFT-CONFLICT") == 0 ||
         strcmp(id, "HT-RAFT-LOST") == 0 ||
         (strcmp(id, "HT-RAFT-DAMAGED") == 0 && !sim_disk_died(m->drive.disk))) {
@@ -146,7 +147,7 @@ static void __attribute__((format(printf, 4, 0))) say(void *arg,
 static const struct hts_core_ops ops = {
     .send = send, .submit = submit, .log = say};
 
-/* ---- the machine, watched ----------------------------------------------- */
+/* ---- wrappers around the app's state machine ---------------------------- */
 
 static ht_err apply(void *machine,
                     uint64_t index,
@@ -168,7 +169,7 @@ static ht_err snapshot_open(void *machine, void **ret_cursor)
     return m->sim->options.app->table->snapshot_open(m->machine, ret_cursor);
 }
 
-/* Short pieces, so that there are many of them. */
+/* The app decides how large each chunk is. */
 static ht_err snapshot_read(
     void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
 {
@@ -218,7 +219,7 @@ static const ht_raft_machine watched = {.apply = apply,
                                         .on_role = on_role,
                                         .on_leader = on_leader};
 
-/* ---- lives of a member -------------------------------------------------- */
+/* ---- starting and crashing members -------------------------------------- */
 
 struct hts_when rsim_when(const struct rsim_member *m)
 {
@@ -228,7 +229,8 @@ struct hts_when rsim_when(const struct rsim_member *m)
                               m->clock_ms)};
 }
 
-/* Does what a real node does after each turn. */
+/* Does what a real node does after each call into the core: handles `err`, and
+ * schedules the next tick.  Also checks the safety properties. */
 void rsim_after(struct rsim *sim, struct rsim_member *m, ht_err err)
 {
     struct rsim_event tick = {
@@ -321,7 +323,7 @@ void rsim_start_member(struct rsim *sim, unsigned i)
         .snapshot_after_entries = 60,
         .snapshot_after_bytes = 1u << 20,
         .entries_may_grow = i % 3 == 1,
-        /* These members put appends off during snapshots. */
+        /* Odd-numbered members defer appends during snapshots. */
         .log_bytes_max = i % 2 == 0 ? 0 : 2000,
         .trailing_entries = 10,
         .piece_bytes = 200};
@@ -412,9 +414,10 @@ bool rsim_log_has_more(struct rsim_member *m)
     return false;
 }
 
-/* ---- what happens ------------------------------------------------------- */
+/* ---- event handlers ----------------------------------------------------- */
 
-/* If the member fails, the jobs that are left are freed. */
+/* Reports finished disk jobs to the core.  If the member fails meanwhile, the
+ * remaining jobs are freed. */
 static void take_jobs(struct rsim *sim, struct rsim_member *m)
 {
     struct hts_job *job;
@@ -441,7 +444,7 @@ static void act(struct rsim *sim)
     rsim_post(sim, 1000 + rsim_random(sim, 20000), again);
 }
 
-/* An event for a member that stands still comes later. */
+/* Postpones an event if its member is paused, and returns whether it did. */
 static bool put_off(struct rsim *sim, const struct rsim_event *event)
 {
     const struct rsim_member *m = &sim->members[event->member];
@@ -667,7 +670,8 @@ static struct rsim_member *leader(struct rsim *sim)
     return found;
 }
 
-/* Whether all members of the leader's configuration have applied everything. */
+/* Returns whether the leader has applied at least `at_least` entries, and every
+ * member in its configuration has applied the same number. */
 static bool agree(struct rsim *sim, uint64_t at_least)
 {
     struct rsim_member *lead = leader(sim);
@@ -725,7 +729,7 @@ bool rsim_run(struct rsim *sim, uint64_t for_ms)
     sim->faults = false;
     rsim_heal(sim);
     until = sim->base.now_us + SETTLE_US;
-    /* Clients continue until something new was done, and then stop. */
+    /* Keep running until all members have applied some new commands. */
     goal = sim->committed + 5;
     while (sim->base.now_us < until && !agree(sim, goal)) {
         run_until(sim, sim->base.now_us + 50000);
@@ -749,7 +753,7 @@ bool rsim_survives_hung_disk(struct rsim *sim)
     struct rsim_member *next;
     uint64_t goal;
 
-    run_until(sim, 5000000); /* all are in */
+    run_until(sim, 5000000); /* let all members join */
     lead = leader(sim);
     lead->drive.hung_until_us = UINT64_MAX / 2;
     goal = sim->committed + 100;
@@ -763,7 +767,7 @@ double rsim_time_to_replace_leader(struct rsim *sim)
     struct rsim_member *lead;
     uint64_t began_us;
 
-    run_until(sim, 2000000); /* all are in */
+    run_until(sim, 2000000); /* let all members join */
     began_us = sim->base.now_us;
     lead = leader(sim);
     memset(sim->blocked[lead->number], 1, sizeof(sim->blocked[0]));

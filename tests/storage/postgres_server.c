@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 
 struct log logged = LOG_INIT;
-static FILE *script; /* its input and output */
+static FILE *script; /* connected to the script's stdin and stdout */
 static char directory[100];
 
 /* ---- the server --------------------------------------------------------- */
@@ -20,7 +20,8 @@ static bool read_answer(char line[200])
     return true;
 }
 
-/* Only its processes crash here, not the machine, so it need not sync. */
+/* Only processes crash in these tests, never the machine, so the server runs
+ * without fsync (-F). */
 int server_run(int (*tests)(void))
 {
     const char *const argv[] = {"tests/storage/postgres", "-F", NULL};

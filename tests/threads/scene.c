@@ -44,8 +44,8 @@ static unsigned finished;
 
 void work(void)
 {
-    /* The first range makes an actor slow, and the second alerts the watchdog.
-     */
+    /* A short sleep makes the actor count as slow, and a long one triggers the
+     * watchdog. */
     if (blocking_odds != 0 && one_in(blocking_odds)) {
         usleep(one_in(2) ? between(0, 400) : between(9000, 25000));
     }
