@@ -80,6 +80,76 @@ TEST(test_a_loop_does_the_work_that_its_polling_has_queued)
     log_fini(&lines);
 }
 
+static _Atomic unsigned rounds_seen, round_of_task;
+static uint64_t (*real_on_round)(struct hti_server *, struct hti_loop *);
+
+static uint64_t count_round(struct hti_server *server, struct hti_loop *own)
+{
+    rounds_seen++;
+    return real_on_round(server, own);
+}
+
+static void count_rounds(struct hti_task *task)
+{
+    (void)task;
+    real_on_round = loop->on_round;
+    loop->on_round = count_round;
+}
+
+static void note_round(struct hti_task *task)
+{
+    (void)task;
+    round_of_task = rounds_seen + 1;
+}
+
+/* The message "wake" also wakes the loop, after the task has been posted. */
+static ht_err post_task(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    static struct hti_task task = {.run = note_round};
+
+    (void)self, (void)call;
+    hti_loop_post(loop, &task);
+    if (strcmp(ht_msg_variant(msg), "wake") == 0) {
+        hti_loop_wake(loop);
+    }
+    return HT_OK;
+}
+
+/* Returns the number of rounds that follow the one in which the task ran. */
+static unsigned rounds_after_task(ht_node *node, ht_ref ref, const char *how)
+{
+    WAIT_FOR(hti_loop_sleeps(loop));
+    round_of_task = 0;
+    CHECK_OK(ht_cast(node, ref, how, NULL, 0));
+    WAIT_FOR(round_of_task != 0 && hti_loop_sleeps(loop));
+    return rounds_seen - round_of_task;
+}
+
+/* An unrelated wakeup may add a round, so the first check has several tries. */
+TEST(test_a_task_that_an_actor_posts_costs_no_further_round)
+{
+    static const ht_behavior posting = {.handle = post_task};
+    static struct hti_task counting = {.run = count_rounds};
+    ht_config config = node_config("alone", HT_ENCRYPT_NONE, &lines);
+    unsigned tries = 0;
+    ht_node *node;
+    ht_ref ref;
+
+    config.threads = 1;
+    config.spin_us = HT_INFINITE;
+    node = node_start(&config);
+    loop = &hti_server_of(node)->loops[0];
+    hti_loop_post(loop, &counting);
+    WAIT_FOR(rounds_seen > 0);
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &posting}, &ref));
+    while (rounds_after_task(node, ref, "post") > 0) {
+        CHECK(++tries < 20);
+    }
+    CHECK(rounds_after_task(node, ref, "wake") > 0);
+    ht_node_free(node);
+    log_fini(&lines);
+}
+
 enum { TIMERS = 2000 };
 static atomic_uint timer_sets, timers_fired;
 
