@@ -15,7 +15,7 @@ import unittest
 import urllib.error
 import urllib.request
 from dataclasses import dataclass, field
-from datetime import UTC, date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone, tzinfo
 from decimal import Decimal
 from typing import Annotated, Literal
 from uuid import UUID
@@ -125,6 +125,19 @@ class Values(Case):
         ):
             cls = holder(type(value))
             self.assertEqual(repr(load(cls, save(cls(value))).x), repr(value))
+
+    def test_a_time_is_stored_as_its_isoformat(self):
+        class Seasons(tzinfo):
+            def utcoffset(self, time):
+                return None if time.month == 1 else timedelta(hours=time.fold, microseconds=time.month - 2)
+
+        class Later(datetime):
+            year = 0
+
+        rng = random.Random(1)
+        times = [random_time(rng) for _ in range(500)] + [datetime.min, datetime.max, Later(2030, 1, 1, tzinfo=UTC)]
+        times += [time.replace(microsecond=n % 2, tzinfo=Seasons(), fold=n % 3 % 2) for n, time in enumerate(times[:100])]
+        self.assertEqual(load(holder(list[str]), save(holder(list[datetime])(times))).x, [time.isoformat() for time in times])
 
     def test_equal_sets_have_equal_bytes(self):
         for hint, items in (int, [0, 8, 16]), (float, [math.nan, 8.0, 0.0]), (int | None, [None, 0, 8]):

@@ -7,6 +7,7 @@ The extension converts a whole field at a time, so the conversion for a list or 
 import dataclasses
 import datetime
 import decimal
+import functools
 import math
 import reprlib
 import uuid
@@ -14,6 +15,7 @@ from collections import abc
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from . import _native
 from .errors import BadArguments
 
 
@@ -72,7 +74,7 @@ def _write_seconds(value: datetime.timedelta) -> float:
 
 _STRICT = decimal.Context(traps=[decimal.InvalidOperation])
 _EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
-_DATETIME, _DATE = datetime.datetime, datetime.date
+_DATETIME, _DATE, _UTC = datetime.datetime, datetime.date, datetime.UTC
 SCALARS = {
     scalar.cls: scalar
     for scalar in (
@@ -112,6 +114,22 @@ class Single(Conversion):
         except (ValueError, ArithmeticError):
             wanted = f"a {self.scalar.cls.__name__} such as {self.scalar.example}"
             raise self._unreadable(plain, wanted, restores) from None
+
+
+@functools.lru_cache(256)
+def _offset_text(offset: datetime.timedelta | None) -> str:
+    """Returns the suffix that isoformat() writes for an offset from UTC."""
+    zone = None if offset is None else datetime.timezone(offset)
+    return datetime.time(tzinfo=zone).isoformat().removeprefix("00:00:00")
+
+
+class Time(Single):
+    """Converts a datetime. It gives the same text as Single would, but several times faster; see native/times.c."""
+
+    def dump(self, value: Any) -> Any:
+        if type(value) is not _DATETIME:
+            return super().dump(value)
+        return _native.time_text(value, "+00:00" if value.tzinfo is _UTC else _offset_text(value.utcoffset()))
 
 
 class Choice(Conversion):

@@ -20,10 +20,9 @@ void htpy_trail_attribute(PyObject **trail,
                           PyObject *name,
                           PyObject *value)
 {
-    if (*trail != NULL &&
-        (PyList_Append(*trail, object) != 0 ||
-         PyList_Append(*trail, name) != 0 ||
-         PyList_Append(*trail, value) != 0)) {
+    if (*trail != NULL && (PyList_Append(*trail, object) != 0 ||
+                           PyList_Append(*trail, name) != 0 ||
+                           PyList_Append(*trail, value) != 0)) {
         htpy_trail_give_up(trail);
     }
 }
