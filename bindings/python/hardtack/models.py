@@ -16,6 +16,7 @@ does not run a BeforeValidator, PlainValidator or WrapValidator.
 
 import dataclasses
 import datetime
+import functools
 import inspect
 from collections.abc import Iterator
 from typing import Annotated, Any
@@ -61,21 +62,42 @@ def bad_arguments(where: str, error: Any) -> BadArguments:
     return BadArguments("; ".join(".".join(map(str, (where, *e["loc"]))) + f": {e['msg']}" for e in error.errors()))
 
 
+def assemble(cls: Any, fields: dict[str, Any], fields_set: set[str], private: dict[str, Any] | None) -> Any:
+    """Makes an instance of a model from its parts, as unpickling would."""
+    made = cls.__new__(cls)
+    made.__setstate__(
+        {"__dict__": fields, "__pydantic_fields_set__": fields_set, "__pydantic_extra__": None, "__pydantic_private__": private}
+    )
+    return made
+
+
 class Maker:
     """Constructs instances of one Pydantic model, with or without validation."""
 
     def __init__(self, cls: Any) -> None:
-        self._cls = cls
+        self._cls, self._is_root, self._has_private = cls, cls.__pydantic_root_model__, bool(cls.__private_attributes__)
         self._takes_names = "by_name" in inspect.signature(cls.model_validate).parameters  # added in Pydantic 2.11
 
+    @functools.cached_property
+    def fields(self) -> dict[str, Any]:
+        """The model's fields by name. Pydantic's own attribute is slow, and is complete only once the model has been rebuilt."""
+        return dict(self._cls.model_fields)
+
     def _key(self, name: str) -> str:
-        alias = self._cls.model_fields[name].validation_alias
+        alias = self.fields[name].validation_alias
         return alias if isinstance(alias, str) else name
 
+    def ordered(self, values: dict[str, Any]) -> dict[str, Any] | None:
+        """Returns the values in the order of the model's fields, or None if one is missing."""
+        return self.fields | values if len(values) == len(self.fields) else None
+
     def validate(self, /, **values: Any) -> Any:
+        return self.validate_dict(values)
+
+    def validate_dict(self, values: dict[str, Any]) -> Any:
         """Constructs a call argument by running the model's validators. Raises BadArguments if validation fails."""
         try:
-            if self._cls.__pydantic_root_model__:
+            if self._is_root:
                 return self._cls(**values)
             if self._takes_names:
                 return self._cls.model_validate(values, by_alias=False, by_name=True)
@@ -90,26 +112,21 @@ class Maker:
 
         We avoid model_construct() because it runs model_post_init(), which may change the values.
         """
+        made = assemble(self._cls, self.ordered(values) or self._with_defaults(values), set(values), None)
+        if self._has_private:
+            object.__setattr__(made, "__pydantic_private__", dict(self._private_defaults()))
+        return made
+
+    def _with_defaults(self, values: dict[str, Any]) -> dict[str, Any]:
         fields: dict[str, Any] = {}
-        for name, info in self._cls.model_fields.items():
+        for name, info in self.fields.items():
             if name in values:
                 fields[name] = values[name]
             elif _needs_other_fields(info):
                 fields[name] = info.default_factory(fields)
             else:
                 fields[name] = info.get_default(call_default_factory=True)
-        made = self._cls.__new__(self._cls)
-        made.__setstate__(
-            {
-                "__dict__": fields,
-                "__pydantic_fields_set__": set(values),
-                "__pydantic_extra__": None,
-                "__pydantic_private__": None,
-            }
-        )
-        if self._cls.__private_attributes__:
-            object.__setattr__(made, "__pydantic_private__", dict(self._private_defaults()))
-        return made
+        return fields
 
     def _private_defaults(self) -> Iterator[tuple[str, Any]]:
         for name, private in self._cls.__private_attributes__.items():
