@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* trail.c - records and checks trails; see trail.h.  Each read takes three
  * elements of the list: (object, name, value) for an attribute, and (container,
- * None, items) for a container. */
+ * None, items) for a container.  A trail that Python builds for itself may also
+ * have (container, Ellipsis, length), which checks only the length. */
 #include "bindings/python/native/trail.h"
 
 /* ---- recording ---------------------------------------------------------- */
@@ -118,6 +119,18 @@ static bool has_items(PyObject *container, PyObject *items)
     return is_same;
 }
 
+static bool is_as_recorded(PyObject *object, PyObject *name, PyObject *value)
+{
+    if (name == Py_Ellipsis) {
+        return PyObject_Size(object) == PyLong_AsSsize_t(value);
+    }
+    if (name != Py_None) {
+        return has_attribute(object, name, value);
+    }
+    return PyDict_Check(object) ? has_pairs(object, value)
+                                : has_items(object, value);
+}
+
 PyObject *htpy_is_unchanged(PyObject *module, PyObject *args)
 {
     PyObject *trail;
@@ -125,19 +138,17 @@ PyObject *htpy_is_unchanged(PyObject *module, PyObject *args)
     bool is_same;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O!", &PyList_Type, &trail)) {
+    if (!PyArg_UnpackTuple(args, "is_unchanged", 1, 1, &trail) ||
+        (count = PyList_Size(trail)) < 0) {
         return NULL;
     }
-    count = PyList_Size(trail);
     is_same = count > 0;
     for (Py_ssize_t i = 0; is_same && i + 2 < count; i += 3) {
         PyObject *object = PyList_GetItem(trail, i);
         PyObject *name = PyList_GetItem(trail, i + 1);
         PyObject *value = PyList_GetItem(trail, i + 2);
 
-        is_same = name != Py_None        ? has_attribute(object, name, value)
-                  : PyDict_Check(object) ? has_pairs(object, value)
-                                         : has_items(object, value);
+        is_same = is_as_recorded(object, name, value);
     }
     /* Leave it to the encoder to report an attribute that cannot be read. */
     if (PyErr_Occurred() && !PyErr_ExceptionMatches(PyExc_Exception)) {
