@@ -69,30 +69,30 @@ static char *put_part(char *at, size_t index, PyObject *time)
     return at + part->digits;
 }
 
-PyObject *htpy_time_text(PyObject *module, PyObject *args)
+PyObject *
+htpy_time_text(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
     char text[64], *at = text;
-    PyObject *time, *suffix;
     const char *offset;
     Py_ssize_t len;
 
     (void)module;
-    if (!PyArg_UnpackTuple(args, "time_text", 2, 2, &time, &suffix) ||
-        (offset = PyUnicode_AsUTF8AndSize(suffix, &len)) == NULL) {
+    if (!htpy_has_args(count, 2, 2) ||
+        (offset = PyUnicode_AsUTF8AndSize(args[1], &len)) == NULL) {
         return NULL;
     }
     if (getters[PARTS_COUNT - 1].get == NULL &&
-        !find_getters((PyObject *)Py_TYPE(time))) {
+        !find_getters((PyObject *)Py_TYPE(args[0]))) {
         return NULL;
     }
     for (size_t i = 0; i < PARTS_COUNT; i++) {
-        if ((at = put_part(at, i, time)) == NULL) {
+        if ((at = put_part(at, i, args[0])) == NULL) {
             return NULL;
         }
     }
     if (len > text + sizeof(text) - at) {
         return PyErr_Format(PyExc_ValueError, "the offset %R is too long",
-                            suffix);
+                            args[1]);
     }
     memcpy(at, offset, (size_t)len);
     return PyUnicode_FromStringAndSize(text, at + len - text);

@@ -131,29 +131,31 @@ static bool is_as_recorded(PyObject *object, PyObject *name, PyObject *value)
                                 : has_items(object, value);
 }
 
-PyObject *htpy_is_unchanged(PyObject *module, PyObject *args)
+PyObject *
+htpy_is_unchanged(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
-    PyObject *trail;
-    Py_ssize_t count;
-    bool is_same;
+    PyObject *trail = htpy_has_args(count, 1, 1) ? args[0] : NULL;
+    Py_ssize_t size = trail != NULL ? PyList_Size(trail) : -1;
+    bool is_same = size > 0;
 
     (void)module;
-    if (!PyArg_UnpackTuple(args, "is_unchanged", 1, 1, &trail) ||
-        (count = PyList_Size(trail)) < 0) {
+    if (size < 0) {
         return NULL;
     }
-    is_same = count > 0;
-    for (Py_ssize_t i = 0; is_same && i + 2 < count; i += 3) {
+    for (Py_ssize_t i = 0; is_same && i + 2 < size; i += 3) {
         PyObject *object = PyList_GetItem(trail, i);
         PyObject *name = PyList_GetItem(trail, i + 1);
         PyObject *value = PyList_GetItem(trail, i + 2);
 
         is_same = is_as_recorded(object, name, value);
     }
+    if (is_same) {
+        return Py_NewRef(Py_True);
+    }
     /* Leave it to the encoder to report an attribute that cannot be read. */
     if (PyErr_Occurred() && !PyErr_ExceptionMatches(PyExc_Exception)) {
         return NULL;
     }
     PyErr_Clear();
-    return PyBool_FromLong(is_same);
+    return Py_NewRef(Py_False);
 }
