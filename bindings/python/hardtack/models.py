@@ -62,11 +62,11 @@ def bad_arguments(where: str, error: Any) -> BadArguments:
     return BadArguments("; ".join(".".join(map(str, (where, *e["loc"]))) + f": {e['msg']}" for e in error.errors()))
 
 
-def assemble(cls: Any, fields: dict[str, Any], fields_set: set[str], private: dict[str, Any] | None) -> Any:
-    """Makes an instance of a model from its parts, as unpickling would."""
+def assemble(cls: Any, set_state: Any, fields: dict[str, Any], fields_set: set[str], private: dict[str, Any] | None) -> Any:
+    """Makes an instance of a model from its parts, as unpickling would. `set_state` is the __setstate__ to use."""
     made = cls.__new__(cls)
-    made.__setstate__(
-        {"__dict__": fields, "__pydantic_fields_set__": fields_set, "__pydantic_extra__": None, "__pydantic_private__": private}
+    set_state(
+        made, {"__dict__": fields, "__pydantic_fields_set__": fields_set, "__pydantic_extra__": None, "__pydantic_private__": private}
     )
     return made
 
@@ -77,6 +77,10 @@ class Maker:
     def __init__(self, cls: Any) -> None:
         self._cls, self._is_root, self._has_private = cls, cls.__pydantic_root_model__, bool(cls.__private_attributes__)
         self._takes_names = "by_name" in inspect.signature(cls.model_validate).parameters  # added in Pydantic 2.11
+        # Pydantic's own __setstate__. A model may override it, to be pickled in a format of its own.
+        self.plain_set_state = next(
+            base.__setstate__ for base in cls.__mro__ if "__setstate__" in vars(base) and base.__module__.startswith("pydantic.")
+        )
 
     @functools.cached_property
     def fields(self) -> dict[str, Any]:
@@ -112,7 +116,7 @@ class Maker:
 
         We avoid model_construct() because it runs model_post_init(), which may change the values.
         """
-        made = assemble(self._cls, self.ordered(values) or self._with_defaults(values), set(values), None)
+        made = assemble(self._cls, self._cls.__setstate__, self.ordered(values) or self._with_defaults(values), set(values), None)
         if self._has_private:
             object.__setattr__(made, "__pydantic_private__", dict(self._private_defaults()))
         return made
