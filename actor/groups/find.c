@@ -249,7 +249,7 @@ HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
     }
     next = name.data != NULL
                ? hti_directory_find(node->directory, name.data, name.len)
-               : ops->successor(node->parent_arg, pid);
+               : ops->successor(node->coprocess.parent_arg, pid);
     return next != pid ? next : 0;
 }
 

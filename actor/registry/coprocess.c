@@ -29,10 +29,10 @@ void hti_dir_tell_coprocess(const struct hti_directory *dir,
     const struct hti_parent_ops *parent = hti_parent_ops_of(node);
 
     if (parent != NULL && is_shared(news)) {
-        parent->listed(node->parent_arg, news);
-    } else if (node->subprocess != NULL && news->peer == NULL &&
+        parent->listed(node->coprocess.parent_arg, news);
+    } else if (node->coprocess.subprocess != NULL && news->peer == NULL &&
                !dir->copying && is_shared(news)) {
-        node->subprocess->listed(node->remote_arg, news);
+        node->coprocess.subprocess->listed(node->remote_arg, news);
     }
 }
 
@@ -80,7 +80,7 @@ void hti_dir_tell_coprocess_peer(struct hti_directory *dir,
     const struct hti_parent_ops *parent = hti_parent_ops_of(dir->node);
 
     if (parent != NULL) {
-        parent->peer_changed(dir->node->parent_arg, peer);
+        parent->peer_changed(dir->node->coprocess.parent_arg, peer);
     }
 }
 

@@ -37,7 +37,7 @@ const char *hti_rt_why_dead(ht_node *node)
     if (!hti_rt_is_inherited(node) || (node->single_threaded && !is_exiting)) {
         return NULL;
     }
-    if (!atomic_exchange(&node->has_told_dead, true)) {
+    if (!atomic_exchange(&node->misuse.has_told_dead, true)) {
         hti_log(&node->log, HT_LOG_ERROR, "HT-NODE-DEAD", "node=%s text=\"%s\"",
                 node->name, why);
     }

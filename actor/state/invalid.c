@@ -24,7 +24,7 @@ void ht_log_mistake(ht_node *node, const char *type, const char *problem)
     if (node == NULL) {
         return;
     }
-    if (hti_log_allow_for(&node->invalid_limit,
+    if (hti_log_allow_for(&node->misuse.invalid_limit,
                           hti_log_reason(0, type, problem), ht_now_ms(node),
                           LINES_MAX, &left_out)) {
         hti_log(&node->log, HT_LOG_WARN, "HT-INVALID",
@@ -39,20 +39,21 @@ static bool should_log_once(ht_node *node, uint64_t key)
 {
     unsigned left_out;
 
-    for (size_t i = 0; i < sizeof(node->warned) / sizeof(node->warned[0]);
+    for (size_t i = 0;
+         i < sizeof(node->misuse.warned) / sizeof(node->misuse.warned[0]);
          i++) {
-        uint64_t seen = atomic_load(&node->warned[i]);
+        uint64_t seen = atomic_load(&node->misuse.warned[i]);
 
-        if (seen == 0 &&
-            atomic_compare_exchange_strong(&node->warned[i], &seen, key)) {
+        if (seen == 0 && atomic_compare_exchange_strong(&node->misuse.warned[i],
+                                                        &seen, key)) {
             return true;
         }
         if (seen == key) {
             return false;
         }
     }
-    return hti_log_allow_for(&node->invalid_limit, key, ht_now_ms(node), 1,
-                             &left_out);
+    return hti_log_allow_for(&node->misuse.invalid_limit, key, ht_now_ms(node),
+                             1, &left_out);
 }
 
 void ht_log_mistake_once(ht_node *node,

@@ -368,7 +368,8 @@ void *hti_rows_unpack(struct hti_rows *rows,
 bool hti_rows_may_list(ht_node *node, uint64_t pid)
 {
     return hti_actor_find(node, pid) != NULL &&
-           (node->subprocess == NULL || pid != ht_self(ht_current()).pid);
+           (node->coprocess.subprocess == NULL ||
+            pid != ht_self(ht_current()).pid);
 }
 
 static bool is_listed(ht_node *node,

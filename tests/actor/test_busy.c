@@ -2,6 +2,7 @@
 /* The moving averages of actors' busy time, with samples that the test makes
  * up. */
 #include "actor/sched/busy.h"
+#include "actor/sched/sched.h"
 #include "tests/lib/check.h"
 
 #define MS UINT64_C(1000000)
@@ -9,8 +10,9 @@
 enum { HOG = 1, OTHER };
 
 static struct hti_busy busy;
-static ht_node node = {.busy = &busy,
-                       .handoff_lock = PTHREAD_MUTEX_INITIALIZER};
+static struct hti_sched_set sched_set = {
+    .busy = &busy, .handoff_lock = PTHREAD_MUTEX_INITIALIZER};
+static ht_node node = {.sched_set = &sched_set};
 static uint64_t now_ns;
 
 /* pid is 0 if the look finds no callback. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "actor/call/private.h"
 #include "actor/call/siblings.h"
 #include "tests/lib/splitmix.h"
 
@@ -50,7 +51,9 @@ static struct model {
     uint64_t now_ns, backend_free_ns;
     int calls, actors, events, busy_threads, first_of[GROUPS_MAX];
     unsigned pushed, popped;
-    ht_node node; /* holds only the shared overload states */
+    /* These hold only the shared overload states. */
+    ht_node node;
+    struct hti_calls node_calls;
 } m;
 
 double model_random(uint64_t *state)
@@ -358,7 +361,8 @@ static void populate(uint64_t seed)
 
 struct outcome model_run(const struct load *load, uint64_t seed, bool refuses)
 {
-    m = (struct model){.load = load, .refuses = refuses};
+    m = (struct model){
+        .load = load, .refuses = refuses, .node.calls = &m.node_calls};
     populate(seed);
     while (m.events > 0) {
         struct event event = next_event();

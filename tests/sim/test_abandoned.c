@@ -5,7 +5,9 @@
 
 #include <hardtack/test.h>
 
+#include "actor/ask/private.h"
 #include "actor/ask/proxy.h"
+#include "actor/trace/spans.h"
 
 static ht_sim *sim;
 static bool held; /* "Hold" waits while this is set */
@@ -213,7 +215,7 @@ TEST(test_a_slow_reader_is_no_slow_call)
     CHECK_OK(open_stream(1, &stream));
     ht_stream_close(ht_sim_node(sim, 1), stream);
     CHECK_OK(call(1, "pool", "Echo"));
-    assert_int_equal(ht_sim_node(sim, 0)->spans.slow, 0);
+    assert_int_equal(ht_sim_node(sim, 0)->spans->slow, 0);
     ht_sim_free(sim);
 }
 
@@ -222,7 +224,7 @@ TEST(test_no_stream_begins_while_much_is_unread)
     ht_stream first, second;
 
     begin(NULL);
-    ht_sim_node(sim, 1)->unread_bytes[HTI_FOR_PROGRAM] =
+    ht_sim_node(sim, 1)->quotas->unread_bytes[HTI_FOR_PROGRAM] =
         HTI_UNREAD_BYTES_MAX - sizeof block;
     CHECK_OK(open_stream(1, &first));
     CHECK_ERR(open_stream(1, &second), HT_EBUSY);

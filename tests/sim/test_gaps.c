@@ -6,6 +6,7 @@
 #include <hardtack/test.h>
 #include <hardtack/wait.h>
 
+#include "actor/event/private.h"
 #include "actor/state/state.h"
 #include "proto/admin/admin.pb-c.h"
 #include "tests/lib/check.h"
@@ -157,7 +158,7 @@ static void flood(ht_sim *given, void *arg)
     sim = given;
     run_publishers(ht_sim_random(sim, 2) == 0 ? 1 : PUBLISHERS_MAX);
     check_subscribers();
-    HT_SIM_CHECK(sim, ht_sim_node(sim, 0)->relations == 0);
+    HT_SIM_CHECK(sim, ht_sim_node(sim, 0)->relations->count == 0);
 }
 
 static void flood_and_stop(ht_sim *given, void *arg)

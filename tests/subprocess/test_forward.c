@@ -159,14 +159,14 @@ TEST(test_casts_far_above_the_limit_are_dropped_and_counted)
         (void)witness_at(&c, places[i], NULL);
         to_c = ref_for(a.node, &c);
         hold(true);
-        before = a.node->dropped;
-        for (accepted = 0; a.node->dropped == before; accepted++) {
+        before = a.node->counts.dropped;
+        for (accepted = 0; a.node->counts.dropped == before; accepted++) {
             ht_err err = HT_OK;
 
             CHECK(accepted < 100);
             AS(&a, err = ht_forward(self, (ht_call){0}, &(ht_dest){.ref = to_c},
                                     "J", large, sizeof(large)));
-            CHECK_ERR(err, a.node->dropped == before ? HT_OK : HT_EBUSY);
+            CHECK_ERR(err, a.node->counts.dropped == before ? HT_OK : HT_EBUSY);
             settle();
         }
         hold(false);

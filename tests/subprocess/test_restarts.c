@@ -75,7 +75,7 @@ TEST(test_a_process_inherits_enough_generations)
         run(10);
         pipe_process_promote(start_next(&new, NULL));
         assert_int_equal(hti_pid_process(new.ref.pid), number);
-        assert_int_equal(new.node->first_generation, last_and_next[i][1]);
+        assert_int_equal(new.node->table.first_generation, last_and_next[i][1]);
     }
 }
 
