@@ -14,6 +14,7 @@
  * decode a pid that is as wide as any release allows.  Until the peer has
  * passed this test, we send it one of its own identifiers only if that fits in
  * the bits that OTP 25 uses, plus any that we have seen the peer use. */
+#include "base/os/locked.h"
 #include "cluster/erlang/erlang.h"
 #include "cluster/health/health.h"
 
@@ -206,6 +207,7 @@ void hti_erl_ids_answered(struct hti_link *link,
 {
     ht_term_reader r = ht_term_of_bytes(m->payload.data, m->payload.len);
 
+    HTI_ASSERT_LOCKED(&link->lock);
     (void)ht_term_read_tuple(&r);
     (void)hti_term_read_reference(&r);
     finish_width_test(link, ht_term_match_atom(&r, "return"));

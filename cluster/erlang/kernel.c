@@ -9,6 +9,7 @@
  * lost. */
 #include <stdio.h>
 
+#include "base/os/locked.h"
 #include "base/text/node_name.h"
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
@@ -100,6 +101,7 @@ bool hti_erl_kernel(struct hti_link *link, const struct hti_erl_control *m)
 {
     ht_term_reader r = ht_term_of_bytes(m->payload.data, m->payload.len);
 
+    HTI_ASSERT_LOCKED(&link->lock);
     if (hti_erl_is(m->to.name, "net_kernel")) {
         net_kernel(link, &r);
     } else if (hti_erl_is(m->to.name, "global_name_server")) {
@@ -190,6 +192,7 @@ void hti_erl_learn_nodes(struct hti_link *link, const struct hti_erl_control *m)
     size_t count;
     bool is_due;
 
+    HTI_ASSERT_LOCKED(&link->lock);
     (void)ht_term_read_tuple(&r);
     (void)hti_term_read_reference(&r);
     is_due = should_dial_nodes(link, hti_erl_rest(&r));

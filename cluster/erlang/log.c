@@ -8,6 +8,7 @@
  * that it calls, and of all processes that the function starts.  Erlang also
  * sends their log events and crash reports to the name logger_proxy on the
  * group leader's node, and omits them from its own default log handler. */
+#include "base/os/locked.h"
 #include "cluster/erlang/erlang.h"
 #include "typed/erlang/term_text.h"
 
@@ -79,6 +80,7 @@ void hti_erl_log_event(struct hti_link *link, const struct hti_erl_control *m)
     char text[TEXT_SIZE];
     ht_log_level level;
 
+    HTI_ASSERT_LOCKED(&link->lock);
     if (!has_format && !hti_term_match_tuple(&r, "log", 4)) {
         hti_link_dropped(link, "no event of logger");
         return;

@@ -6,6 +6,7 @@
  * exceeding a limit never closes the connection.  Instead, we omit members or
  * ignore messages, and later request the full member list of the affected scope
  * (pg's namespace of groups) again. */
+#include "base/os/locked.h"
 #include "base/text/utf8.h"
 #include "cluster/erlang/pg.h"
 
@@ -319,6 +320,7 @@ bool hti_erl_pg_inbound(struct hti_link *link, const struct hti_erl_control *m)
     struct batch b;
     bool is_sync;
 
+    HTI_ASSERT_LOCKED(&link->lock);
     if (is_discover(m, r)) {
         /* Record that the peer has this scope before we look the scope up,
          * because a local actor may start using it at this very moment. */

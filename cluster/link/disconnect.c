@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/os/locked.h"
 #include "cluster/dial/dial.h"
 #include "cluster/flow/flow.h"
 #include "cluster/link/link.h"
@@ -286,6 +287,7 @@ static bool settle_all_and_unlock(struct hti_cluster *c, uint64_t order)
     struct hti_dial *dial, *next;
     bool waits = false;
 
+    HTI_ASSERT_LOCKED(&c->lock);
     for (dial = TAILQ_FIRST(&c->dials); dial != NULL; dial = next) {
         next = TAILQ_NEXT(dial, entry);
         waits |= dial->withdrawn_until_ms != 0 && !settle(c, dial, order);

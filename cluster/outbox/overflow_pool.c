@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "base/data/table.h"
+#include "base/os/locked.h"
 
 /* A sender may owe at most the pool's free space divided by this. */
 #define SHARE_DIVISOR 7
@@ -46,6 +47,7 @@ static struct hti_debt *debt_of(const struct hti_overflow_pool *spare,
 {
     struct hti_debt *debt;
 
+    HTI_ASSERT_LOCKED(&spare->lock);
     HASH_FIND(hh, spare->debts, &sender, sizeof sender, debt);
     return debt;
 }
@@ -59,6 +61,7 @@ static bool allows(const struct hti_overflow_pool *spare,
 {
     uint64_t lent = spare->lent;
 
+    HTI_ASSERT_LOCKED(&spare->lock);
     return (debt == NULL || debt->frames < spare->frames_max) &&
            MAX(len, debt != NULL ? debt->bytes : 0) <=
                (size - MIN(lent, size)) / SHARE_DIVISOR;
