@@ -245,7 +245,7 @@ static void check_generation(struct sim *sim, const struct sim_conn *conn)
                                *b = conn->end[1].link_conn;
 
     if (a != NULL && b != NULL && a->is_counted && b->is_counted &&
-        a->link->generation != b->link->generation) {
+        a->link->stream.generation != b->link->stream.generation) {
         sim_violation(sim, "conn %llu carries two generations",
                       (unsigned long long)conn->id);
     }

@@ -128,7 +128,8 @@ hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is_cast)
     struct hti_erl_cluster *erl = link->cluster->erl;
     bool is_full = false, has_room;
 
-    if (allowance->bytes > 0 && link->above == 0 && erl->full_entities == 0) {
+    if (allowance->bytes > 0 && link->flow.above == 0 &&
+        erl->full_entities == 0) {
         memset(allowance, 0, sizeof *allowance);
     }
     if (is_cast && view->to_name.data != NULL) {
@@ -140,7 +141,7 @@ hti_erl_check_flood(struct hti_link *link, struct hti_view *view, bool is_cast)
         renew(allowance, view);
     }
     if (has_room || charge(allowance, view)) {
-        view->above = &link->above;
+        view->above = &link->flow.above;
         return HT_OK;
     }
     /* Without view->above, the flooded mailbox refuses the message itself. */

@@ -74,10 +74,10 @@ static const struct hti_link *link_of(const struct pipe_node *node,
 static uint64_t idle_bytes(const char *peer)
 {
     const struct hti_link *link = link_of(hub, peer);
-    uint64_t before = link->out.end + link->received;
+    uint64_t before = link->stream.out.end + link->stream.received;
 
     pipe_run(w, 600000);
-    return link->out.end + link->received - before;
+    return link->stream.out.end + link->stream.received - before;
 }
 
 static void fall_silent(void)

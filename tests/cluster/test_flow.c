@@ -216,7 +216,7 @@ TEST(test_nothing_is_lost_for_many_full_mailboxes)
         total += sent;
         hear();
         pipe_run(w, 1000);
-        CHECK(TAILQ_FIRST(&a->cluster->links)->aside_bytes <= 2 * OUTBOX);
+        CHECK(TAILQ_FIRST(&a->cluster->links)->flow.aside_bytes <= 2 * OUTBOX);
         /* The other actors of the peer can still be reached. */
         CHECK_OK(ht_cast(a->node, to_b, "others", NULL, 0));
     }
@@ -747,17 +747,17 @@ TEST(test_a_window_that_shrinks_is_still_acknowledged)
     pipe_run(w, 10000);
     cast_many(1);
     pipe_settle(w);
-    link->window.rtt_ns = 20000;
-    link->window.since_ns = 0;
-    hti_window_acked(&link->window, 1000000, 0, 500000);
-    hti_window_acked(&link->window, 2000000, 500000, 500000);
+    link->stream.window.rtt_ns = 20000;
+    link->stream.window.since_ns = 0;
+    hti_window_acked(&link->stream.window, 1000000, 0, 500000);
+    hti_window_acked(&link->stream.window, 2000000, 500000, 500000);
     hti_link_acknowledge(link);
     pipe_settle(w);
     CHECK_OK(cast_one(2048));
     CHECK_OK(ht_cast(a->node, to_b, "between", NULL, 0));
     pipe_settle(w);
-    assert_in_range(hti_window_room(&link->window, 0), 1,
-                    link->asked_ack_bytes - 1);
+    assert_in_range(hti_window_room(&link->stream.window, 0), 1,
+                    link->stream.asked_ack_bytes - 1);
     for (unsigned i = 0; i < 200; i++) {
         CHECK_OK(cast_one(2048));
     }

@@ -65,10 +65,10 @@ static uint64_t questions_of(const struct pipe_opts *opts)
     dial(asker, "b:1");
     pipe_run(w, 10 * SECOND);
     before = asker->cluster->questions;
-    link_of(a, asker)->asked = link_of(b, asker)->asked = 0;
+    link_of(a, asker)->topology.asked = link_of(b, asker)->topology.asked = 0;
     pipe_run(w, MINUTE);
-    CHECK(link_of(a, asker)->asked == (opts != NULL));
-    CHECK(link_of(b, asker)->asked == (opts != NULL));
+    CHECK(link_of(a, asker)->topology.asked == (opts != NULL));
+    CHECK(link_of(b, asker)->topology.asked == (opts != NULL));
     return asker->cluster->questions - before;
 }
 

@@ -328,7 +328,7 @@ TEST(test_a_role_cannot_make_a_node_probe_a_port)
     for (enum who who = MEMBER; who <= ROLE; who++) {
         begin(USUAL);
         dial(start("b", who, USUAL), "a:1");
-        assert_int_equal(link_to("b@test")->port,
+        assert_int_equal(link_to("b@test")->health.port,
                          who == MEMBER ? HTI_PORT_OPEN : HTI_PORT_UNKNOWN);
     }
 }

@@ -79,7 +79,7 @@ static void send_from(uint8_t x, uint8_t y)
     link = TAILQ_LAST(&nodes[HOSTILE]->cluster->links, hti_link_list);
     if (link != NULL && link->writer != NULL) {
         m.has_offset = true;
-        m.offset = near(hostile_link()->out.at, x, y);
+        m.offset = near(hostile_link()->stream.out.at, x, y);
         frame = EXTENSION(FROM, from, &m);
         require(hti_link_conn_send(link->writer, frame->bytes, frame->len) ==
                 HT_OK);
@@ -92,8 +92,8 @@ static void send_ack(uint8_t x, uint8_t y)
     Hardtack__Wire__Ack m = HARDTACK__WIRE__ACK__INIT;
 
     m.has_received = m.has_last = true;
-    m.received =
-        near(hostile_link() != NULL ? hostile_link()->received : 0, x, y);
+    m.received = near(
+        hostile_link() != NULL ? hostile_link()->stream.received : 0, x, y);
     m.last = x >= 224;
     m.has_every = (x & 4) != 0;
     m.has_handled = m.has_ended = m.has_dropped = (x & 8) != 0;

@@ -86,7 +86,7 @@ static struct hti_link *first_link(void)
     struct hti_link *link;
 
     TAILQ_FOREACH (link, &sim->sim.nodes[0].cluster->links, entry) {
-        if (link->is_ready && link->generation == 1) {
+        if (link->is_ready && link->stream.generation == 1) {
             break;
         }
     }
@@ -213,14 +213,15 @@ TEST(test_the_thinnest_line_carries_the_longest_bundles_before_a_drain)
     CHECK_OK(
         ht_probe_run(ht_probe_new(sim, 0, NULL), cast_burst_and_drain, NULL));
     MUST(ht_sim_until(sim, has_burst_arrived, NULL, PATIENCE_MS));
-    assert_int_equal(hti_slow_link_step(&first_link()->window.slow_link), 1024);
+    assert_int_equal(hti_slow_link_step(&first_link()->stream.window.slow_link),
+                     1024);
     ht_sim_free(sim);
 }
 
 static bool has_set_aside(void *arg)
 {
     (void)arg;
-    return first_link()->aside_bytes > 1000;
+    return first_link()->flow.aside_bytes > 1000;
 }
 
 static void begin_burst_to_stuck_receiver(uint64_t seed)
@@ -236,7 +237,7 @@ TEST(test_only_the_casts_to_a_stuck_receiver_are_parked)
 {
     begin_burst_to_stuck_receiver(1);
     MUST(ht_sim_until(sim, has_burst_arrived, NULL, PATIENCE_MS));
-    MUST(first_link()->aside_bytes > UINT64_C(40) * BURST_ROUNDS);
+    MUST(first_link()->flow.aside_bytes > UINT64_C(40) * BURST_ROUNDS);
     is_stuck = false;
     MUST(ht_sim_until(sim, has_burst_arrived, NULL, PATIENCE_MS));
     ht_sim_free(sim);

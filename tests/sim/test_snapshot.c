@@ -232,16 +232,17 @@ static unsigned meet(ht_sim *sim, bool splits)
 
         ht_sim_run(sim, 1);
         link = link_of(sim, from, to);
-        if (link == NULL || !link->is_syncing) {
+        if (link == NULL || !link->routing.is_syncing) {
             continue;
         }
-        resumes += was_cut[from][to] && link->from > 0;
+        resumes += was_cut[from][to] && link->stream.from > 0;
         if (link->is_broken && ht_sim_random(sim, 10) != 0) {
             continue;
         }
         disturb(sim, from, to);
         sent++;
-        if (cuts_left > 0 && link->peer_has > 0 && ht_sim_random(sim, 4) == 0) {
+        if (cuts_left > 0 && link->stream.peer_has > 0 &&
+            ht_sim_random(sim, 4) == 0) {
             ht_sim_cut(sim, from, to);
             was_cut[from][to] = true;
             cuts++;

@@ -192,7 +192,7 @@ static struct hti_link *first_link(void)
 
     TAILQ_FOREACH (link, &sim->sim.nodes[0].cluster->links, entry) {
         if (link->is_ready) {
-            assert_int_equal(link->generation, 1);
+            assert_int_equal(link->stream.generation, 1);
             return link;
         }
     }
@@ -204,7 +204,7 @@ static struct hti_link *first_link(void)
  * calls a second.  Returns how many percent of the line the casts have got. */
 static uint64_t flood(unsigned seconds)
 {
-    uint64_t before = first_link()->peer_has;
+    uint64_t before = first_link()->stream.peer_has;
 
     for (unsigned i = 0; i < 4 * seconds; i++) {
         (void)send_now(
@@ -212,8 +212,8 @@ static uint64_t flood(unsigned seconds)
         SEND(CALL, .sender = 1);
         ht_sim_run(sim, 250);
     }
-    return (first_link()->peer_has - before) * sim->sim.byte_ns / seconds /
-           10000000;
+    return (first_link()->stream.peer_has - before) * sim->sim.byte_ns /
+           seconds / 10000000;
 }
 
 /* ---- calls that are not wanted ------------------------------------------ */
@@ -227,7 +227,7 @@ TEST(test_a_cancelled_call_is_not_sent)
     ht_sim_run(sim, 2000);
     assert_int_equal(asked.ok, 1);
     assert_int_equal(served.calls, 1);
-    assert_in_range(first_link()->out.end, 100 * KIB, 110 * KIB);
+    assert_in_range(first_link()->stream.out.end, 100 * KIB, 110 * KIB);
 }
 
 TEST(test_a_call_without_a_deadline_ends_with_its_caller)
@@ -238,7 +238,7 @@ TEST(test_a_call_without_a_deadline_ends_with_its_caller)
     CHECK_OK(ht_kill(device, ht_probe_ref(senders[0])));
     ht_sim_run(sim, 20000);
     assert_int_equal(served.casts, 1);
-    assert_in_range(first_link()->out.end, 100 * KIB, 110 * KIB);
+    assert_in_range(first_link()->stream.out.end, 100 * KIB, 110 * KIB);
 }
 
 TEST(test_expired_calls_release_their_budget)
@@ -352,8 +352,8 @@ TEST(test_a_call_that_has_not_waited_is_sent)
 {
     begin(256);
     SEND(CAST, .size = 200 * KIB);
-    while (first_link()->out.end < 200 * KIB ||
-           first_link()->window.slow_link.held_bytes != 0) {
+    while (first_link()->stream.out.end < 200 * KIB ||
+           first_link()->stream.window.slow_link.held_bytes != 0) {
         ht_sim_run(sim, 1);
     }
     set_rate(1000000);
