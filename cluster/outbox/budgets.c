@@ -5,7 +5,7 @@
 
 /* Minimum size of the overflow pool for small calls.  A sender may borrow a
  * seventh of the pool, and that has to be enough for one call. */
-#define CALLS_SPARE_MIN (UINT64_C(40) * 1024)
+#define CALLS_OVERFLOW_MIN (UINT64_C(40) * 1024)
 /* The maximum number of frames that a sender may have on loan.  Borrowing takes
  * a lock, so a flood of tiny casts would slow down if it could keep borrowing
  * for long. */
@@ -30,59 +30,62 @@ void hti_budgets_init(struct hti_budgets *budgets, uint64_t bytes_max)
         .cast_bytes_max = bytes_max,
         .reserve.limit = HTI_RESERVE_TIMES * bytes_max,
     };
-    hti_overflow_pool_init(&budgets->spare, BORROWED_FRAMES_MAX);
-    hti_overflow_pool_init(&budgets->spare_of_calls, UINT32_MAX);
+    hti_overflow_pool_init(&budgets->overflow, BORROWED_FRAMES_MAX);
+    hti_overflow_pool_init(&budgets->overflow_of_calls, UINT32_MAX);
 }
 
 void hti_budgets_fini(struct hti_budgets *budgets)
 {
-    hti_overflow_pool_fini(&budgets->spare);
-    hti_overflow_pool_fini(&budgets->spare_of_calls);
+    hti_overflow_pool_fini(&budgets->overflow);
+    hti_overflow_pool_fini(&budgets->overflow_of_calls);
 }
 
-static struct hti_overflow_pool *spare_for(struct hti_budgets *budgets,
-                                           enum hti_budget room)
+static struct hti_overflow_pool *overflow_for(struct hti_budgets *budgets,
+                                              enum hti_budget budget)
 {
-    return room == HTI_BUDGET_CALL ? &budgets->spare_of_calls : &budgets->spare;
+    return budget == HTI_BUDGET_CALL ? &budgets->overflow_of_calls
+                                     : &budgets->overflow;
 }
 
 /* Returns the size of the overflow pool for this kind of frame.  For casts, the
  * pool shrinks along with their budget.  Otherwise far more casts could be
  * queued than flow control can park for full mailboxes (flow/flow.c), and a few
  * stuck actors would make the peer stop reading from the link. */
-static uint64_t spare_size(const struct hti_budgets *budgets,
-                           enum hti_budget room)
+static uint64_t overflow_size(const struct hti_budgets *budgets,
+                              enum hti_budget budget)
 {
-    if (room == HTI_BUDGET_CAST) {
-        return hti_budget_size(budgets, room);
+    if (budget == HTI_BUDGET_CAST) {
+        return hti_budget_size(budgets, budget);
     }
-    return room == HTI_BUDGET_CALL ? MAX(budgets->bytes_max, CALLS_SPARE_MIN)
-                                   : budgets->bytes_max;
+    return budget == HTI_BUDGET_CALL
+               ? MAX(budgets->bytes_max, CALLS_OVERFLOW_MIN)
+               : budgets->bytes_max;
 }
 
 bool hti_budgets_would_lend(struct hti_budgets *budgets,
-                            enum hti_budget room,
+                            enum hti_budget budget,
                             uint64_t pair,
                             uint64_t len)
 {
-    return room != HTI_BUDGET_URGENT &&
-           hti_overflow_pool_would_lend(spare_for(budgets, room),
-                                        spare_size(budgets, room),
+    return budget != HTI_BUDGET_URGENT &&
+           hti_overflow_pool_would_lend(overflow_for(budgets, budget),
+                                        overflow_size(budgets, budget),
                                         hti_pair_sender(pair), len);
 }
 
 bool hti_budgets_lend(struct hti_budgets *budgets,
-                      enum hti_budget room,
+                      enum hti_budget budget,
                       struct hti_frame *frame)
 {
-    if (room == HTI_BUDGET_URGENT ||
+    if (budget == HTI_BUDGET_URGENT ||
         !hti_overflow_pool_lend(
-            spare_for(budgets, room), spare_size(budgets, room),
+            overflow_for(budgets, budget), overflow_size(budgets, budget),
             hti_pair_sender(frame->pair), hti_credit(frame), true)) {
         return false;
     }
-    frame->lender = room == HTI_BUDGET_CALL ? HTI_OVERFLOW_POOL_OF_CALLS
-                                            : HTI_OVERFLOW_POOL;
+    frame->borrowed_from = budget == HTI_BUDGET_CALL
+                               ? HTI_OVERFLOW_POOL_OF_CALLS
+                               : HTI_OVERFLOW_POOL;
     return true;
 }
 
@@ -102,7 +105,7 @@ void hti_budgets_note_wait(struct hti_budgets *budgets,
 }
 
 bool hti_budgets_hold_back(struct hti_budgets *budgets,
-                           enum hti_budget room,
+                           enum hti_budget budget,
                            uint64_t pair,
                            uint64_t carried,
                            bool will_wait)
@@ -111,9 +114,10 @@ bool hti_budgets_hold_back(struct hti_budgets *budgets,
     const struct hti_held_back *waiter =
         &budgets->waiters[sender % HTI_WAITERS];
 
-    return room == HTI_BUDGET_CAST &&
+    return budget == HTI_BUDGET_CAST &&
            (will_wait ? carried < budgets->held_until
                       : waiter->sender == sender && carried < waiter->until) &&
-           hti_overflow_pool_owes_over(&budgets->spare, sender, HELD_BACK_BYTES,
+           hti_overflow_pool_owes_over(&budgets->overflow, sender,
+                                       HELD_BACK_BYTES,
                                        budgets->bytes_max / CROWD_DIVISOR);
 }

@@ -35,10 +35,10 @@ enum hti_budget {
     HTI_BUDGET_URGENT,  /* 8 * bytes_max; control frames and errors */
 };
 
-/* Values of hti_frame.lender: the overflow pool, if any, that the frame has
- * borrowed from. */
-enum hti_lender {
-    HTI_NO_LENDER,
+/* Values of hti_frame.borrowed_from: the overflow pool, if any, that the frame
+ * has borrowed from. */
+enum hti_borrowed_from {
+    HTI_NOT_BORROWED,
     HTI_OVERFLOW_POOL,
     HTI_OVERFLOW_POOL_OF_CALLS
 };
@@ -67,7 +67,7 @@ struct hti_budgets {
     /* The overflow pools.  Borrowed bytes are included in the outbox's byte
      * count as well.  Small calls have a separate pool, so that casts cannot
      * exhaust it, not even casts from the same sender. */
-    struct hti_overflow_pool spare, spare_of_calls;
+    struct hti_overflow_pool overflow, overflow_of_calls;
     /* Throttled senders, indexed by sender id modulo the table size.  A sender
      * evicted by a collision just goes back to borrowing normally. */
     struct hti_held_back {
@@ -88,8 +88,8 @@ static inline uint64_t hti_budgets_load(const _Atomic uint64_t *value)
 /* Returns the total number of bytes on loan from both overflow pools. */
 static inline uint64_t hti_budgets_lent(const struct hti_budgets *budgets)
 {
-    return hti_budgets_load(&budgets->spare.lent) +
-           hti_budgets_load(&budgets->spare_of_calls.lent);
+    return hti_budgets_load(&budgets->overflow.lent) +
+           hti_budgets_load(&budgets->overflow_of_calls.lent);
 }
 
 /* Returns the size of a budget in bytes.  Not valid for HTI_BUDGET_RESERVE.
@@ -99,21 +99,21 @@ static inline uint64_t hti_budgets_lent(const struct hti_budgets *budgets)
  * because an oversized frame can be charged up to twice while its fragments
  * await acknowledgement. */
 static inline uint64_t hti_budget_size(const struct hti_budgets *budgets,
-                                       enum hti_budget room)
+                                       enum hti_budget budget)
 {
     uint64_t max = budgets->bytes_max, largest;
 
-    if (room == HTI_BUDGET_CAST) {
+    if (budget == HTI_BUDGET_CAST) {
         return hti_budgets_load(&budgets->cast_bytes_max);
     }
-    if (room <= HTI_BUDGET_CALL) {
+    if (budget <= HTI_BUDGET_CALL) {
         return max;
     }
     largest = hti_budgets_load(&budgets->largest);
-    if (room == HTI_BUDGET_FORWARD) {
+    if (budget == HTI_BUDGET_FORWARD) {
         return 6 * max + largest;
     }
-    return (room == HTI_BUDGET_REPLY ? 7 : 8) * max + 2 * largest +
+    return (budget == HTI_BUDGET_REPLY ? 7 : 8) * max + 2 * largest +
            hti_budgets_load(&budgets->widened);
 }
 
@@ -164,14 +164,14 @@ static inline uint64_t hti_credit(const struct hti_frame *frame)
 /* Returns whether the pair's sender could borrow len bytes right now.  Urgent
  * frames never borrow. */
 bool hti_budgets_would_lend(struct hti_budgets *budgets,
-                            enum hti_budget room,
+                            enum hti_budget budget,
                             uint64_t pair,
                             uint64_t len);
 /* Tries to cover the frame's entire charge from an overflow pool.  Returns
  * false if that would exceed the sender's share.  The loan must be repaid on
  * every path by which the frame can leave the outbox. */
 bool hti_budgets_lend(struct hti_budgets *budgets,
-                      enum hti_budget room,
+                      enum hti_budget budget,
                       struct hti_frame *frame);
 
 /* Records that the pair's sender is waiting for space.  If it has already used
@@ -191,20 +191,22 @@ void hti_budgets_note_wait(struct hti_budgets *budgets,
  * full share before waiting for the first time, which would triple that
  * wait. */
 bool hti_budgets_hold_back(struct hti_budgets *budgets,
-                           enum hti_budget room,
+                           enum hti_budget budget,
                            uint64_t pair,
                            uint64_t carried,
                            bool will_wait);
 
 /* Returns the overflow pool that the frame has borrowed from, or NULL. */
 static inline struct hti_overflow_pool *
-hti_budgets_lender(struct hti_budgets *budgets, const struct hti_frame *frame)
+hti_budgets_borrowed_from(struct hti_budgets *budgets,
+                          const struct hti_frame *frame)
 {
-    if (frame->lender == HTI_NO_LENDER) {
+    if (frame->borrowed_from == HTI_NOT_BORROWED) {
         return NULL;
     }
-    return frame->lender == HTI_OVERFLOW_POOL ? &budgets->spare
-                                              : &budgets->spare_of_calls;
+    return frame->borrowed_from == HTI_OVERFLOW_POOL
+               ? &budgets->overflow
+               : &budgets->overflow_of_calls;
 }
 
 #endif /* HTI_CLUSTER_OUTBOX_BUDGETS_H */

@@ -27,60 +27,59 @@ struct hti_loan {
     uint64_t len, end;
 };
 
-void hti_overflow_pool_init(struct hti_overflow_pool *spare,
-                            uint32_t frames_max)
+void hti_overflow_pool_init(struct hti_overflow_pool *pool, uint32_t frames_max)
 {
-    *spare = (struct hti_overflow_pool){.frames_max = frames_max};
-    pthread_mutex_init(&spare->lock, NULL);
+    *pool = (struct hti_overflow_pool){.frames_max = frames_max};
+    pthread_mutex_init(&pool->lock, NULL);
 }
 
-void hti_overflow_pool_fini(struct hti_overflow_pool *spare)
+void hti_overflow_pool_fini(struct hti_overflow_pool *pool)
 {
-    hti_overflow_pool_arrived(spare, UINT64_MAX);
-    HTI_TABLE_FREE(spare->debts, free);
-    pthread_mutex_destroy(&spare->lock);
+    hti_overflow_pool_arrived(pool, UINT64_MAX);
+    HTI_TABLE_FREE(pool->debts, free);
+    pthread_mutex_destroy(&pool->lock);
 }
 
 /* The lock must be held. */
-static struct hti_debt *debt_of(const struct hti_overflow_pool *spare,
+static struct hti_debt *debt_of(const struct hti_overflow_pool *pool,
                                 uint32_t sender)
 {
     struct hti_debt *debt;
 
-    HTI_ASSERT_LOCKED(&spare->lock);
-    HASH_FIND(hh, spare->debts, &sender, sizeof sender, debt);
+    HTI_ASSERT_LOCKED(&pool->lock);
+    HASH_FIND(hh, pool->debts, &sender, sizeof sender, debt);
     return debt;
 }
 
 /* Returns whether a sender with this debt (NULL for none) may borrow len more
  * bytes.  The lock must be held. */
-static bool allows(const struct hti_overflow_pool *spare,
+static bool allows(const struct hti_overflow_pool *pool,
                    uint64_t size,
                    const struct hti_debt *debt,
                    uint64_t len)
 {
-    uint64_t lent = spare->lent;
+    uint64_t lent = pool->lent;
 
-    HTI_ASSERT_LOCKED(&spare->lock);
-    return (debt == NULL || debt->frames < spare->frames_max) &&
+    HTI_ASSERT_LOCKED(&pool->lock);
+    return (debt == NULL || debt->frames < pool->frames_max) &&
            MAX(len, debt != NULL ? debt->bytes : 0) <=
                (size - MIN(lent, size)) / SHARE_DIVISOR;
 }
 
-bool hti_overflow_pool_would_lend(struct hti_overflow_pool *spare,
+bool hti_overflow_pool_would_lend(struct hti_overflow_pool *pool,
                                   uint64_t size,
                                   uint32_t sender,
                                   uint64_t len)
 {
     bool would;
 
-    pthread_mutex_lock(&spare->lock);
-    would = allows(spare, size, debt_of(spare, sender), len);
-    pthread_mutex_unlock(&spare->lock);
+    pthread_mutex_lock(&pool->lock);
+    would = allows(pool, size, debt_of(pool, sender), len);
+    pthread_mutex_unlock(&pool->lock);
     return would;
 }
 
-bool hti_overflow_pool_owes_over(struct hti_overflow_pool *spare,
+bool hti_overflow_pool_owes_over(struct hti_overflow_pool *pool,
                                  uint32_t sender,
                                  uint64_t each,
                                  uint64_t all)
@@ -88,16 +87,16 @@ bool hti_overflow_pool_owes_over(struct hti_overflow_pool *spare,
     const struct hti_debt *debt;
     bool owes;
 
-    pthread_mutex_lock(&spare->lock);
-    debt = debt_of(spare, sender);
-    owes = debt != NULL &&
-           (debt->bytes > each ||
-            MIN(spare->lent, each * HASH_COUNT(spare->debts)) > all);
-    pthread_mutex_unlock(&spare->lock);
+    pthread_mutex_lock(&pool->lock);
+    debt = debt_of(pool, sender);
+    owes =
+        debt != NULL && (debt->bytes > each ||
+                         MIN(pool->lent, each * HASH_COUNT(pool->debts)) > all);
+    pthread_mutex_unlock(&pool->lock);
     return owes;
 }
 
-bool hti_overflow_pool_lend(struct hti_overflow_pool *spare,
+bool hti_overflow_pool_lend(struct hti_overflow_pool *pool,
                             uint64_t size,
                             uint32_t sender,
                             uint64_t len,
@@ -105,41 +104,41 @@ bool hti_overflow_pool_lend(struct hti_overflow_pool *spare,
 {
     struct hti_debt *debt;
 
-    pthread_mutex_lock(&spare->lock);
-    debt = debt_of(spare, sender);
-    if (!allows(spare, size, debt, len)) {
+    pthread_mutex_lock(&pool->lock);
+    debt = debt_of(pool, sender);
+    if (!allows(pool, size, debt, len)) {
         debt = NULL;
     } else if (debt == NULL) {
-        HTI_TABLE_NEW(spare->debts, debt, sender, &sender, sizeof sender, 0);
+        HTI_TABLE_NEW(pool->debts, debt, sender, &sender, sizeof sender, 0);
     }
     if (debt != NULL) {
         debt->frames += is_new_frame;
         debt->bytes += len;
-        spare->lent += len;
+        pool->lent += len;
     }
-    pthread_mutex_unlock(&spare->lock);
+    pthread_mutex_unlock(&pool->lock);
     return debt != NULL;
 }
 
-void hti_overflow_pool_repay(struct hti_overflow_pool *spare,
+void hti_overflow_pool_repay(struct hti_overflow_pool *pool,
                              uint32_t sender,
                              uint64_t len)
 {
     struct hti_debt *debt;
 
-    pthread_mutex_lock(&spare->lock);
-    debt = debt_of(spare, sender);
-    spare->lent -= len;
+    pthread_mutex_lock(&pool->lock);
+    debt = debt_of(pool, sender);
+    pool->lent -= len;
     debt->frames--;
     debt->bytes -= len;
     if (debt->bytes == 0) {
-        HASH_DEL(spare->debts, debt);
+        HASH_DEL(pool->debts, debt);
         free(debt);
     }
-    pthread_mutex_unlock(&spare->lock);
+    pthread_mutex_unlock(&pool->lock);
 }
 
-void hti_overflow_pool_sent(struct hti_overflow_pool *spare,
+void hti_overflow_pool_sent(struct hti_overflow_pool *pool,
                             uint32_t sender,
                             uint64_t len,
                             uint64_t end)
@@ -148,22 +147,22 @@ void hti_overflow_pool_sent(struct hti_overflow_pool *spare,
 
     /* If we cannot record the loan, repay it early rather than never. */
     if (loan == NULL) {
-        hti_overflow_pool_repay(spare, sender, len);
+        hti_overflow_pool_repay(pool, sender, len);
         return;
     }
     *loan = (struct hti_loan){.sender = sender, .len = len, .end = end};
-    *(spare->first != NULL ? &spare->last->next : &spare->first) = loan;
-    spare->last = loan;
+    *(pool->first != NULL ? &pool->last->next : &pool->first) = loan;
+    pool->last = loan;
 }
 
-void hti_overflow_pool_arrived(struct hti_overflow_pool *spare,
+void hti_overflow_pool_arrived(struct hti_overflow_pool *pool,
                                uint64_t position)
 {
     struct hti_loan *loan;
 
-    while ((loan = spare->first) != NULL && loan->end <= position) {
-        spare->first = loan->next;
-        hti_overflow_pool_repay(spare, loan->sender, loan->len);
+    while ((loan = pool->first) != NULL && loan->end <= position) {
+        pool->first = loan->next;
+        hti_overflow_pool_repay(pool, loan->sender, loan->len);
         free(loan);
     }
 }

@@ -32,16 +32,16 @@ struct hti_overflow_pool {
     struct hti_loan *first, *last;
 };
 
-void hti_overflow_pool_init(struct hti_overflow_pool *spare,
+void hti_overflow_pool_init(struct hti_overflow_pool *pool,
                             uint32_t frames_max);
-void hti_overflow_pool_fini(struct hti_overflow_pool *spare);
+void hti_overflow_pool_fini(struct hti_overflow_pool *pool);
 
 /* ---- any thread --------------------------------------------------------- */
 
 /* Returns whether the sender could borrow len bytes right now from a pool of
  * `size` bytes.  The size is a parameter because it can vary from frame to
  * frame. */
-bool hti_overflow_pool_would_lend(struct hti_overflow_pool *spare,
+bool hti_overflow_pool_would_lend(struct hti_overflow_pool *pool,
                                   uint64_t size,
                                   uint32_t sender,
                                   uint64_t len);
@@ -49,14 +49,14 @@ bool hti_overflow_pool_would_lend(struct hti_overflow_pool *spare,
  * crowded, it returns true if the sender owes anything at all.  Crowded means
  * that both the total on loan and `each` times the number of debtors exceed
  * `all`. */
-bool hti_overflow_pool_owes_over(struct hti_overflow_pool *spare,
+bool hti_overflow_pool_owes_over(struct hti_overflow_pool *pool,
                                  uint32_t sender,
                                  uint64_t each,
                                  uint64_t all);
 /* Lends len bytes, either for a new frame or to extend one that has already
  * borrowed.  Returns false if the sender's share is used up or if out of
  * memory. */
-bool hti_overflow_pool_lend(struct hti_overflow_pool *spare,
+bool hti_overflow_pool_lend(struct hti_overflow_pool *pool,
                             uint64_t size,
                             uint32_t sender,
                             uint64_t len,
@@ -65,19 +65,19 @@ bool hti_overflow_pool_lend(struct hti_overflow_pool *spare,
 /* ---- the link's loop ---------------------------------------------------- */
 
 /* Repays the whole of one frame's loan, which is len bytes. */
-void hti_overflow_pool_repay(struct hti_overflow_pool *spare,
+void hti_overflow_pool_repay(struct hti_overflow_pool *pool,
                              uint32_t sender,
                              uint64_t len);
 /* Records that a frame with a loan has been sent, ending at the stream offset
  * `end`.  The loan is not repaid until the frame is acknowledged; otherwise one
  * sender's flood could fill the entire send window of a high-latency link. */
-void hti_overflow_pool_sent(struct hti_overflow_pool *spare,
+void hti_overflow_pool_sent(struct hti_overflow_pool *pool,
                             uint32_t sender,
                             uint64_t len,
                             uint64_t end);
 /* Repays the loans of all frames that end at or before the stream offset
  * `position`. */
-void hti_overflow_pool_arrived(struct hti_overflow_pool *spare,
+void hti_overflow_pool_arrived(struct hti_overflow_pool *pool,
                                uint64_t position);
 
 #endif /* HTI_CLUSTER_OUTBOX_OVERFLOW_POOL_H */

@@ -18,12 +18,12 @@ struct hti_link;
 
 /* The sets of attached links that the index maintains. */
 enum hti_link_set {
-    HTI_LINKS_RESUMABLE, /* resumable links to cluster members */
-    HTI_LINKS_SILENT,    /* those of the above whose peer is silent */
-    HTI_LINKS_WITNESS,   /* the peer can be asked about other peers */
-    HTI_LINKS_DIALABLE,  /* other nodes may be told to dial the peer */
-    HTI_LINKS_OUTDATED,  /* need a new connection; see link/renew.c */
-    HTI_LINKS_INFORMANT, /* polled for node lists; see dial/ask.c */
+    HTI_LINKS_RESUMABLE,   /* resumable links to cluster members */
+    HTI_LINKS_SILENT,      /* those of the above whose peer is silent */
+    HTI_LINKS_WITNESS,     /* the peer can be asked about other peers */
+    HTI_LINKS_DIALABLE,    /* other nodes may be told to dial the peer */
+    HTI_LINKS_OUTDATED,    /* need a new connection; see link/renew.c */
+    HTI_LINKS_POLLED_PEER, /* polled for node lists; see dial/ask.c */
     HTI_LINK_SETS
 };
 

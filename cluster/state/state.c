@@ -71,7 +71,7 @@ struct hti_keyring *hti_cluster_keys(struct hti_cluster *c)
 ht_err hti_route_push(struct hti_cluster *c,
                       uint64_t handle,
                       struct hti_frame *frame,
-                      enum hti_budget room)
+                      enum hti_budget budget)
 {
     struct hti_route route;
     ht_err err = hti_slots_route(&c->slots, handle, &route);
@@ -80,7 +80,7 @@ ht_err hti_route_push(struct hti_cluster *c,
         hti_frame_free(frame);
         return err;
     }
-    err = hti_route_push_inside(&route, frame, room);
+    err = hti_route_push_inside(&route, frame, budget);
     hti_outbox_leave(route.outbox);
     return err;
 }

@@ -216,7 +216,7 @@ TEST(test_nothing_is_lost_for_many_full_mailboxes)
         total += sent;
         hear();
         pipe_run(w, 1000);
-        CHECK(TAILQ_FIRST(&a->cluster->links)->flow.aside_bytes <= 2 * OUTBOX);
+        CHECK(TAILQ_FIRST(&a->cluster->links)->flow.parked_bytes <= 2 * OUTBOX);
         /* The other actors of the peer can still be reached. */
         CHECK_OK(ht_cast(a->node, to_b, "others", NULL, 0));
     }
@@ -266,8 +266,8 @@ static ht_err get_stuck(ht_actor *self, void *arg)
     return ht_hold(self, true);
 }
 
-/* What a crowd borrows must fit among the casts that are set aside.  Otherwise
- * it is sent, and b soon stops reading the link. */
+/* What a crowd borrows must fit among the parked casts.  Otherwise it is sent,
+ * and b soon stops reading the link. */
 TEST(test_a_crowd_and_stuck_actors_do_not_block_the_link)
 {
     enum { STUCK = 24 };

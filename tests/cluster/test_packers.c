@@ -161,7 +161,7 @@ static size_t pop(void)
         hti_window_note(&window, slice.frame, 1);
     }
     CHECK(window.large_pair == 0);
-    hti_outbox_forget(outbox, slice.len);
+    hti_outbox_release_bytes(outbox, slice.len);
     hti_frame_free(slice.frame);
     return slice.len;
 }
@@ -225,7 +225,7 @@ static void play(uint64_t seed, size_t backlog)
             CHECK_OK(send_cast(sched, cast));
         }
     }
-    hti_outbox_forget(outbox, backlog);
+    hti_outbox_release_bytes(outbox, backlog);
     (void)finish();
     CHECK(added > 0);
 }

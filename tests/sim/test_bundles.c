@@ -218,10 +218,10 @@ TEST(test_the_thinnest_line_carries_the_longest_bundles_before_a_drain)
     ht_sim_free(sim);
 }
 
-static bool has_set_aside(void *arg)
+static bool has_parked(void *arg)
 {
     (void)arg;
-    return first_link()->flow.aside_bytes > 1000;
+    return first_link()->flow.parked_bytes > 1000;
 }
 
 static void begin_burst_to_stuck_receiver(uint64_t seed)
@@ -230,14 +230,14 @@ static void begin_burst_to_stuck_receiver(uint64_t seed)
     begin(seed, 2);
     set_rate(1000);
     CHECK_OK(ht_probe_run(ht_probe_new(sim, 0, NULL), cast_burst, NULL));
-    MUST(ht_sim_until(sim, has_set_aside, NULL, PATIENCE_MS));
+    MUST(ht_sim_until(sim, has_parked, NULL, PATIENCE_MS));
 }
 
 TEST(test_only_the_casts_to_a_stuck_receiver_are_parked)
 {
     begin_burst_to_stuck_receiver(1);
     MUST(ht_sim_until(sim, has_burst_arrived, NULL, PATIENCE_MS));
-    MUST(first_link()->flow.aside_bytes > UINT64_C(40) * BURST_ROUNDS);
+    MUST(first_link()->flow.parked_bytes > UINT64_C(40) * BURST_ROUNDS);
     is_stuck = false;
     MUST(ht_sim_until(sim, has_burst_arrived, NULL, PATIENCE_MS));
     ht_sim_free(sim);

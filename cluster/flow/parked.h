@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* aside.h - lets a draining node check for casts that are parked because their
+/* parked.h - lets a draining node check for casts that are parked because their
  * target's mailbox on a peer is full (flow.c).
  *
  * Thread: any. */
-#ifndef HTI_CLUSTER_FLOW_ASIDE_H
-#define HTI_CLUSTER_FLOW_ASIDE_H
+#ifndef HTI_CLUSTER_FLOW_PARKED_H
+#define HTI_CLUSTER_FLOW_PARKED_H
 
 #include <stdbool.h>
 
@@ -15,4 +15,4 @@ struct hti_cluster;
  * NULL. */
 bool hti_flow_has_parked(struct hti_cluster *cluster);
 
-#endif /* HTI_CLUSTER_FLOW_ASIDE_H */
+#endif /* HTI_CLUSTER_FLOW_PARKED_H */
