@@ -10,7 +10,7 @@
 
 typedef Hardtack__Entity__StoredPost StoredPost;
 
-static void start_sleepy(unsigned nodes, bool isolated)
+static void start_with_short_idle(unsigned nodes, bool isolated)
 {
     prepare(nodes);
     world.type.idle_ms = 100;
@@ -61,7 +61,7 @@ static void check_nothing_is_left(void)
 
 static void check_gives_up(const char *to, bool isolated)
 {
-    start_sleepy(2, isolated);
+    start_with_short_idle(2, isolated);
     post(POSTING(.deed = FAILING(3), .to = TEXT(to), .tries = 3,
                  .otherwise = REGRET));
     world_run(30000);
@@ -88,7 +88,7 @@ TEST(test_a_post_gives_up_in_a_subprocess)
 
 TEST(test_the_last_try_may_succeed)
 {
-    start_sleepy(2, false);
+    start_with_short_idle(2, false);
     post(POSTING(.deed = FAILING(2), .to = TEXT(B), .tries = 3,
                  .otherwise = REGRET));
     world_run(30000);
@@ -120,7 +120,7 @@ static void send_copy(Hardtack__Hub__Keep keep)
 
 TEST(test_a_late_copy_gets_the_error_of_the_last_try)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     send_copy(KEEP(ERROR));
     send_copy(KEEP(SUCCESS));
     outage(HOUR_MS);
@@ -147,7 +147,7 @@ TEST(test_silence_is_no_try)
 {
     const StoredPost *stored;
 
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = DEED(.entry = 1, .instead = 2, .wait_ms = 20000),
                  .to = TEXT(B), .tries = 1, .timeout_ms = 7000,
                  .otherwise = REGRET));
@@ -159,7 +159,7 @@ TEST(test_silence_is_no_try)
 
 TEST(test_a_receiver_without_a_host_is_no_try)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = FAILING(NEVER), .to = TEXT("none/x"), .tries = 1,
                  .otherwise = REGRET));
     world_run(10000);
@@ -170,7 +170,7 @@ TEST(test_a_receiver_without_a_host_is_no_try)
 
 TEST(test_a_timeout_may_be_longer_than_usual)
 {
-    start_sleepy(2, false);
+    start_with_short_idle(2, false);
     post(POSTING(.deed = DEED(.entry = 1, .wait_ms = 45000), .to = TEXT(B),
                  .timeout_ms = 60000));
     world_run(50000);
@@ -180,7 +180,7 @@ TEST(test_a_timeout_may_be_longer_than_usual)
 
 TEST(test_a_crash_is_no_try)
 {
-    start_sleepy(1, true);
+    start_with_short_idle(1, true);
     post(POSTING(.deed = DEED(.entry = 1, .instead = 2, .crash = true),
                  .to = TEXT(B), .tries = 1, .otherwise = REGRET));
     world_run(60000);
@@ -193,7 +193,7 @@ TEST(test_a_crash_is_no_try)
 
 TEST(test_a_post_without_otherwise_is_set_aside_and_gets_new_tries)
 {
-    start_sleepy(2, false);
+    start_with_short_idle(2, false);
     post(POSTING(.deed = FAILING(3), .to = TEXT(B), .tries = 2));
     world_run(30000);
     CHECK(only_post(POSTS(STUCK))->post->set_aside);
@@ -207,7 +207,7 @@ TEST(test_a_post_without_otherwise_is_set_aside_and_gets_new_tries)
 /* The handler of `otherwise` withdraws the post that it is handling. */
 TEST(test_otherwise_keeps_the_name_and_still_releases_the_receiver)
 {
-    start_sleepy(2, false);
+    start_with_short_idle(2, false);
     post(POSTING(.deed = DEED(.entry = 1, .instead = 2, .failures = NEVER,
                               .unpost = TEXT("x")),
                  .name = TEXT("x"), .to = TEXT(B), .tries = 1,
@@ -219,7 +219,7 @@ TEST(test_otherwise_keeps_the_name_and_still_releases_the_receiver)
 
 TEST(test_tries_are_counted_across_restarts)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = FAILING(NEVER), .to = TEXT(B), .tries = 5,
                  .otherwise = REGRET));
     for (int i = 0; i < 8; i++) {
@@ -252,7 +252,7 @@ TEST(test_a_failing_post_is_listed_after_a_sleep_and_a_move)
 {
     const StoredPost *stored;
 
-    start_sleepy(2, false);
+    start_with_short_idle(2, false);
     post(POSTING(.deed = FAILING(NEVER), .to = TEXT(B), .after_ms = 1000));
     CHECK(only_post(POSTS(ALL)) != NULL && only_post(POSTS(FAILING)) == NULL);
     world_run(5000);
@@ -272,7 +272,7 @@ TEST(test_a_failing_post_is_listed_after_a_sleep_and_a_move)
 
 TEST(test_a_post_that_is_set_aside_is_counted_again_after_a_restart)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = FAILING(NEVER), .tries = 1));
     for (int i = 0; i < 2; i++) {
         world_run(1000);
@@ -289,7 +289,7 @@ TEST(test_a_post_that_is_set_aside_is_counted_again_after_a_restart)
 /* Thousands of such loads would go before all posts that are really due. */
 TEST(test_a_counted_entity_is_not_loaded_until_it_has_work)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = FAILING(NEVER), .tries = 1));
     post(POSTING(.deed = DEED(.entry = 3), .after_ms = 150000));
     world_run(5000);
@@ -325,7 +325,7 @@ TEST(test_many_stuck_posts_are_counted_in_part_at_once_and_all_in_an_hour)
 
 TEST(test_again_ends_the_pause_of_a_failing_post)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = FAILING(6), .to = TEXT(B)));
     world_run(33000);
     CHECK(world.entries[1].begun == 6);
@@ -337,7 +337,7 @@ TEST(test_again_ends_the_pause_of_a_failing_post)
 
 TEST(test_the_post_of_an_entity_that_cannot_wake_is_listed_and_cancelled)
 {
-    start_sleepy(1, false);
+    start_with_short_idle(1, false);
     post(POSTING(.deed = FAILING(0), .after_ms = 1000));
     world.cannot_wake = true;
     world_run(10000);
