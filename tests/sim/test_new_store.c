@@ -10,8 +10,8 @@
 #include "tests/sim/store_calls.h"
 
 enum { MEMBERS = 3, HOST = 3, LATE_HOST = 4, NODES, SEEDS = 2 };
-#define REDIAL_MS 60000
-#define TRIAL_MS  120000
+#define REDIAL_MS    60000
+#define PROBATION_MS 120000
 
 static bool begun; /* until then, the nodes have no member */
 
@@ -99,7 +99,7 @@ TEST(test_the_store_waits_while_a_witness_knows_another)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         ht_sim *sim = form_again(seed);
 
-        ht_sim_run(sim, TRIAL_MS);
+        ht_sim_run(sim, PROBATION_MS);
         HT_SIM_CHECK(sim, ht_kv_put(ht_sim_node(sim, 0), NULL, "key", "", 0,
                                     NULL, NULL) == HT_EFAILED);
         restart_members(sim);
@@ -141,7 +141,7 @@ TEST(test_only_the_silence_of_the_witness_keeps_the_store_waiting)
     answer_with_errors(sim, HOST);
     answer_with_errors(sim, LATE_HOST);
     ht_sim_heal(sim);
-    ht_sim_run(sim, TRIAL_MS);
+    ht_sim_run(sim, PROBATION_MS);
     HT_SIM_CHECK(sim, is_withdrawn(sim));
     restart(sim, HOST);
     HT_SIM_CHECK(sim, ht_sim_until(sim, serves, sim, REDIAL_MS));
@@ -160,7 +160,7 @@ static ht_err configure_apart(ht_config_file *file, unsigned node, void *arg)
     return HT_OK;
 }
 
-/* Each node forms its own store, and their trials end one after the other. */
+/* Each node forms its own store, and their probations end one by one. */
 TEST(test_one_of_several_new_stores_goes_on)
 {
     static const ht_part *const parts[] = {&ht_kv_part, NULL};
@@ -234,7 +234,7 @@ static unsigned find_sole_server(ht_sim *sim)
     char why[8];
 
     HT_SIM_CHECK(sim, takes_writes(sim, 0) == (server == 0));
-    for (unsigned ms = 0; ms < TRIAL_MS; ms += 500) {
+    for (unsigned ms = 0; ms < PROBATION_MS; ms += 500) {
         ht_sim_run(sim, 500);
         for (unsigned i = 0; i < 2; i++) {
             HT_SIM_CHECK(sim, ht_node_fault(ht_sim_node(sim, i), NULL, why,

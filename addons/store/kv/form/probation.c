@@ -20,7 +20,7 @@ void hts_kv_probation_describe(struct hts_kv_probation *probation,
                                uint64_t now_ms,
                                Report *report)
 {
-    report->trial_ms = probation->ends_ms - MIN(probation->ends_ms, now_ms);
+    report->probation_ms = probation->ends_ms - MIN(probation->ends_ms, now_ms);
     report->waived = probation->waived;
     report->witnesses = probation->witnesses;
     report->n_witnesses = probation->count;
@@ -68,8 +68,9 @@ static void merge_reports(struct hts_kv_probation *probation,
         }
         is_used |= !other->unused;
         probation->waived |= other->waived;
-        if (probation->ends_ms == 0 && other->trial_ms != 0) {
-            probation->ends_ms = now_ms + MIN(other->trial_ms, PROBATION_MS);
+        if (probation->ends_ms == 0 && other->probation_ms != 0) {
+            probation->ends_ms =
+                now_ms + MIN(other->probation_ms, PROBATION_MS);
         }
         for (size_t k = 0; k < other->n_witnesses; k++) {
             (void)add_witness(probation, other->witnesses[k], true);
