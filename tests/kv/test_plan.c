@@ -2,7 +2,7 @@
 /* test_plan.c - tables of what hts_kv_plan() decides for a view.  The steps
  * that empty a directory or remove a member destroy data if they are wrong, so
  * each of their conditions has a case in which only that condition fails. */
-#include "addons/store/kv/form/plan.h"
+#include "addons/store/kv/formation/plan.h"
 #include "tests/lib/check.h"
 
 #define NODES 5

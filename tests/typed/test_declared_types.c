@@ -80,7 +80,7 @@ static void ignore(void *arg, const Type *type)
     (void)type;
 }
 
-static void a_stored_form_has_none(void)
+static void a_stored_schema_has_no_declared_types(void)
 {
     Description types = HARDTACK__ADMIN__DESCRIPTION__INIT;
     const Type any = type_named(HTI_ANY), *root = &any;
@@ -111,7 +111,7 @@ TEST(test_declarations)
 {
     memory = hti_arena_new(SIZE_MAX);
     only_an_any_brings_them();
-    a_stored_form_has_none();
+    a_stored_schema_has_no_declared_types();
     they_count_towards_the_limit();
     hti_arena_free(memory);
 }

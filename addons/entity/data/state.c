@@ -16,13 +16,13 @@ bool hte_state_is_outdated(const struct hte_type *type,
     if (hte_state_is_unusable(type, state, why)) {
         return true;
     }
-    if (!hte_schema_must_migrate(type->form, state)) {
+    if (!hte_schema_must_migrate(type->schema, state)) {
         return false;
     }
     (void)snprintf(why, HTE_KEY_MAX,
                    "its state awaits the migration to version %u; run hardtack "
                    "entities rewrite %s",
-                   type->form->migrates_to, type->name);
+                   type->schema->migrates_to, type->name);
     return true;
 }
 
@@ -31,7 +31,7 @@ const char *hte_state_stamp(const struct hte_type *type,
                             struct hti_bytes *out)
 {
     hte_stamp_remove(out, state);
-    hte_stamp_add(out, type->form != NULL ? type->form->version : 0);
+    hte_stamp_add(out, type->schema != NULL ? type->schema->version : 0);
     return NULL;
 }
 
@@ -58,7 +58,7 @@ void hte_state_rewritten(struct hte_type *type,
                          ht_call call)
 {
     Hardtack__Entity__WriteReply reply = HARDTACK__ENTITY__WRITE_REPLY__INIT;
-    uint32_t to = type->form != NULL ? type->form->migrates_to : 0;
+    uint32_t to = type->schema != NULL ? type->schema->migrates_to : 0;
     const struct hte_member *m;
 
     if (to == 0 || type->changes == NULL) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* list.h - the node names in a store's `members` setting, validated and sorted.
  * A list never changes once it is initialized, so any thread may use it. */
-#ifndef HTI_KV_FORM_LIST_H
-#define HTI_KV_FORM_LIST_H
+#ifndef HTI_KV_FORMATION_LIST_H
+#define HTI_KV_FORMATION_LIST_H
 
 #include <hardtack/kv.h>
 
@@ -21,4 +21,4 @@ HT_MUSTUSE ht_err hts_kv_list_init(struct hts_kv_list *list,
                                    size_t why_len);
 bool hts_kv_list_has(char *const *names, size_t count, const char *name);
 
-#endif /* HTI_KV_FORM_LIST_H */
+#endif /* HTI_KV_FORMATION_LIST_H */

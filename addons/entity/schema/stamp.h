@@ -8,8 +8,8 @@
  * every new entity starts with, so it is valid in every version.
  *
  * These functions may be called from any thread. */
-#ifndef HTE_ENTITY_FORM_STAMP_H
-#define HTE_ENTITY_FORM_STAMP_H
+#ifndef HTE_ENTITY_SCHEMA_STAMP_H
+#define HTE_ENTITY_SCHEMA_STAMP_H
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -53,4 +53,4 @@ size_t hte_stamp_write(uint8_t out[HTE_STAMP_BYTES_MAX],
  * false for an empty state. */
 bool hte_stamp_is_below(ht_bytes state, uint32_t version);
 
-#endif /* HTE_ENTITY_FORM_STAMP_H */
+#endif /* HTE_ENTITY_SCHEMA_STAMP_H */

@@ -4,10 +4,10 @@
  * over from one round to the next.
  *
  * Thread: the member's actor. */
-#ifndef HTI_KV_FORM_SURVEY_H
-#define HTI_KV_FORM_SURVEY_H
+#ifndef HTI_KV_FORMATION_SURVEY_H
+#define HTI_KV_FORMATION_SURVEY_H
 
-#include "addons/store/kv/form/plan.h"
+#include "addons/store/kv/formation/plan.h"
 
 /* The method that requests a report from a member's actor.  Only members that
  * have the `members` setting support it.  The reply is a packed Report. */
@@ -55,4 +55,4 @@ struct hts_kv_view hts_kv_survey_view(struct hts_kv_survey *survey,
  * only if the actor is terminating. */
 void hts_kv_survey_clear(struct hts_kv_survey *survey);
 
-#endif /* HTI_KV_FORM_SURVEY_H */
+#endif /* HTI_KV_FORMATION_SURVEY_H */

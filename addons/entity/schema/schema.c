@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* form.c - builds, serializes and parses the schema of an entity type. */
-#include "addons/entity/form/form.h"
+/* schema.c - builds, serializes and parses the schema of an entity type. */
+#include "addons/entity/schema/schema.h"
 
 #include <hardtack/layer.h>
 #include <inttypes.h>
@@ -180,30 +180,30 @@ static struct hte_schema *build(struct hti_arena *memory,
 struct hte_schema *hte_schema_new(const ht_entity_type *type)
 {
     struct hti_arena *memory = hti_arena_new(MEMORY_MAX);
-    struct hte_schema *form = memory != NULL ? build(memory, type) : NULL;
+    struct hte_schema *schema = memory != NULL ? build(memory, type) : NULL;
 
     hti_arena_free(memory);
-    return form;
+    return schema;
 }
 
 const Hardtack__Admin__MessageType *
-hte_schema_message(const struct hte_schema *form, const char *name)
+hte_schema_message(const struct hte_schema *schema, const char *name)
 {
-    return hti_described(form->description, name);
+    return hti_described(schema->description, name);
 }
 
-const Hardtack__Hub__Note *hte_schema_note(const struct hte_schema *form,
+const Hardtack__Hub__Note *hte_schema_note(const struct hte_schema *schema,
                                            const Hardtack__Admin__Field *field)
 {
-    size_t at = 0, count = form->notes != NULL ? form->notes->n_fields : 0;
+    size_t at = 0, count = schema->notes != NULL ? schema->notes->n_fields : 0;
 
-    for (size_t i = 0; i < form->description->n_messages; i++) {
+    for (size_t i = 0; i < schema->description->n_messages; i++) {
         const Hardtack__Admin__MessageType *type =
-            form->description->messages[i];
+            schema->description->messages[i];
 
         for (size_t k = 0; k < type->n_fields && at < count; k++, at++) {
             if (type->fields[k] == field) {
-                return form->notes->fields[at];
+                return schema->notes->fields[at];
             }
         }
     }
@@ -238,70 +238,71 @@ static ht_bytes cut_last(ht_bytes *message, uint32_t number)
     return (ht_bytes){0};
 }
 
-static bool has_message(const struct hte_schema *form, const char *name)
+static bool has_message(const struct hte_schema *schema, const char *name)
 {
-    return name[0] == '\0' || hte_schema_message(form, name) != NULL;
+    return name[0] == '\0' || hte_schema_message(schema, name) != NULL;
 }
 
-/* Parses a serialized schema into `form`.  Returns false if the schema is
+/* Parses a serialized schema into `schema`.  Returns false if the schema is
  * invalid or if out of memory. */
-static bool parse_schema(struct hte_schema *form, ht_bytes packed)
+static bool parse_schema(struct hte_schema *schema, ht_bytes packed)
 {
-    ProtobufCAllocator *allocator = hti_arena_allocator(form->memory);
+    ProtobufCAllocator *allocator = hti_arena_allocator(schema->memory);
     const Hardtack__Hub__Form *is =
         hardtack__hub__form__unpack(allocator, packed.len, packed.data);
 
     if (is == NULL) {
         return false;
     }
-    form->packed = (ht_bytes){hti_arena_copy(form->memory,
-                                             packed.len > 0 ? packed.data : "",
-                                             packed.len),
-                              packed.len};
-    form->plain = (ht_bytes){form->packed.data,
-                             form->packed.data != NULL ? packed.len : 0};
-    (void)cut_last(&form->plain, NOTES_FIELD);
-    form->notes = is->notes;
-    form->traits = is->notes != NULL;
+    schema->packed = (ht_bytes){
+        hti_arena_copy(schema->memory, packed.len > 0 ? packed.data : "",
+                       packed.len),
+        packed.len};
+    schema->plain = (ht_bytes){schema->packed.data,
+                               schema->packed.data != NULL ? packed.len : 0};
+    (void)cut_last(&schema->plain, NOTES_FIELD);
+    schema->notes = is->notes;
+    schema->traits = is->notes != NULL;
     for (size_t i = 0; is->notes != NULL && i < is->notes->n_fields; i++) {
         uint8_t bits = (uint8_t)(is->notes->fields[i]->traits &
                                  (HTI_TRAIT_NULLABLE | HTI_TRAIT_SET));
 
-        form->traits = hti_hash_stable(&bits, 1, form->traits);
+        schema->traits = hti_hash_stable(&bits, 1, schema->traits);
     }
-    form->types = (ht_bytes){is->types.data, is->types.len};
-    form->description = hardtack__admin__description__unpack(
+    schema->types = (ht_bytes){is->types.data, is->types.len};
+    schema->description = hardtack__admin__description__unpack(
         allocator, is->types.len, is->types.data);
-    form->state = is->state;
-    form->old = is->old;
-    form->version = is->version;
-    form->migrates_to = is->migrates_to;
-    return form->packed.data != NULL && form->description != NULL &&
-           has_message(form, form->state) && has_message(form, form->old) &&
-           form->migrates_to <= form->version;
+    schema->state = is->state;
+    schema->old = is->old;
+    schema->version = is->version;
+    schema->migrates_to = is->migrates_to;
+    return schema->packed.data != NULL && schema->description != NULL &&
+           has_message(schema, schema->state) &&
+           has_message(schema, schema->old) &&
+           schema->migrates_to <= schema->version;
 }
 
 struct hte_schema *hte_schema_unpack(ht_bytes packed)
 {
     struct hti_arena *memory =
         packed.len <= HTE_SCHEMA_BYTES_MAX ? hti_arena_new(MEMORY_MAX) : NULL;
-    struct hte_schema *form =
-        memory != NULL ? hti_arena_alloc(memory, sizeof(*form)) : NULL;
+    struct hte_schema *schema =
+        memory != NULL ? hti_arena_alloc(memory, sizeof(*schema)) : NULL;
 
-    if (form != NULL) {
-        form->memory = memory;
+    if (schema != NULL) {
+        schema->memory = memory;
     }
-    if (form == NULL || !parse_schema(form, packed)) {
+    if (schema == NULL || !parse_schema(schema, packed)) {
         hti_arena_free(memory);
         return NULL;
     }
-    return form;
+    return schema;
 }
 
-void hte_schema_free(struct hte_schema *form)
+void hte_schema_free(struct hte_schema *schema)
 {
-    if (form != NULL) {
-        hti_arena_free(form->memory);
+    if (schema != NULL) {
+        hti_arena_free(schema->memory);
     }
 }
 
@@ -316,12 +317,12 @@ static void put_field(struct hti_bytes *out, uint32_t number, ht_bytes value)
 }
 
 void hte_schema_attach(struct hti_bytes *description,
-                       const struct hte_schema *form,
+                       const struct hte_schema *schema,
                        bool has_history)
 {
     struct hti_bytes value = {0};
 
-    hti_bytes_put(&value, form->packed.data, form->packed.len);
+    hti_bytes_put(&value, schema->packed.data, schema->packed.len);
     if (has_history) {
         put_field(&value, HISTORY_FIELD, hti_bytes_of("1"));
     }

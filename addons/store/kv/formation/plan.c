@@ -2,12 +2,12 @@
 /* plan.c - the rules by which a store forms and heals itself.  Each function
  * that takes a plan implements one rule, and hts_kv_plan() applies the rules in
  * order. */
-#include "addons/store/kv/form/plan.h"
+#include "addons/store/kv/formation/plan.h"
 
 #include <stdarg.h>
 #include <string.h>
 
-#include "addons/store/kv/form/list.h"
+#include "addons/store/kv/formation/list.h"
 #include "base/text/utf8.h"
 
 #define LOST_MAJORITY "see 'A lost majority' in docs/store-operations.md"

@@ -3,7 +3,7 @@
  * for values that new code would misread. */
 #include <stdarg.h>
 
-#include "addons/entity/form/view.h"
+#include "addons/entity/schema/view.h"
 #include "base/text/utf8.h"
 #include "proto/pb.h"
 
@@ -100,7 +100,7 @@ static void check_set(const struct search *s,
                       const Field *was,
                       ht_bytes packed)
 {
-    if (s->is_row || v->next.form->migrates_to <= v->now.form->version) {
+    if (s->is_row || v->next.schema->migrates_to <= v->now.schema->version) {
         report(s, "add a migration that takes its old type",
                "stores %s%s as a list, whose order and duplicates a set loses",
                v->path, was->name);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* compare.c - lists the differences between the schemas of two releases of a
  * program. */
-#include "addons/entity/form/compare.h"
+#include "addons/entity/schema/compare.h"
 
 #include <stdarg.h>
 #include <string.h>
 
-#include "addons/entity/form/view.h"
+#include "addons/entity/schema/view.h"
 #include "base/text/utf8.h"
 #include "typed/describe.h"
 
@@ -106,8 +106,8 @@ static void list_traits(const struct listing *l,
                         const Field *was,
                         const Field *next)
 {
-    const Hardtack__Hub__Note *a = hte_schema_note(v->was.form, was),
-                              *b = hte_schema_note(v->next.form, next);
+    const Hardtack__Hub__Note *a = hte_schema_note(v->was.schema, was),
+                              *b = hte_schema_note(v->next.schema, next);
     bool differ = a != NULL && b != NULL
                       ? a->default_hash != b->default_hash &&
                             ((a->traits | b->traits) & HTI_TRAIT_VARIES) == 0
@@ -223,7 +223,7 @@ static void list_new_field(const struct listing *l,
 {
     const Hardtack__Hub__Note *note =
         hte_field_in(v->was.message, next->number) == NULL
-            ? hte_schema_note(v->next.form, next)
+            ? hte_schema_note(v->next.schema, next)
             : NULL;
 
     if (hte_newly_requires(v, next)) {
@@ -372,9 +372,9 @@ static bool fields_differ(const Field *a, const Field *b)
 /* Returns whether this is a required field with a default other than zero.  The
  * schema's description shows such a field as a plain proto3 field, but the
  * table's SQL view treats it as optional. */
-static bool hides_default(const struct hte_schema *form, const Field *field)
+static bool hides_default(const struct hte_schema *schema, const Field *field)
 {
-    const Hardtack__Hub__Note *note = hte_schema_note(form, field);
+    const Hardtack__Hub__Note *note = hte_schema_note(schema, field);
 
     return !field->optional && !field->repeated && note != NULL &&
            note->default_hash != 0;
@@ -396,8 +396,8 @@ static bool messages_differ(struct listing *l, const struct hte_views *v)
         const struct hte_enums enums = hte_views_enums(v, was);
 
         if (fields_differ(was, next) ||
-            hides_default(v->was.form, was) !=
-                hides_default(v->next.form, next) ||
+            hides_default(v->was.schema, was) !=
+                hides_default(v->next.schema, next) ||
             enums_differ(&enums) ||
             (hte_views_descend(v, was, &inner) && is_new_pair(l, &inner) &&
              messages_differ(l, &inner))) {
@@ -520,9 +520,9 @@ void hte_change_list(const struct hte_change *change,
     list_methods(&l, change);
 }
 
-bool hte_schema_has_table(const struct hte_schema *form, const char *name)
+bool hte_schema_has_table(const struct hte_schema *schema, const char *name)
 {
-    const Message *tables = hte_schema_message(form, HTE_TABLES);
+    const Message *tables = hte_schema_message(schema, HTE_TABLES);
 
     for (size_t i = 0; tables != NULL && i < tables->n_fields; i++) {
         if (strcmp(tables->fields[i]->name, name) == 0) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* form.h - the *schema* of an entity type, which describes the type's state,
+/* schema.h - the *schema* of an entity type, which describes the type's state,
  * methods, version and migration in one release of a program.  The stored
- * format and many variables call it a `form`.
+ * format calls it a Form (schema.proto).
  *
  * A schema is plain data, so a subprocess can send it to its parent, and a host
  * can store it.  It describes its message types in the format that typed/json
@@ -9,14 +9,14 @@
  * each field's default value, and traits such as being a set or allowing None.
  *
  * Schemas are immutable, and these functions may be called from any thread. */
-#ifndef HTE_ENTITY_FORM_FORM_H
-#define HTE_ENTITY_FORM_FORM_H
+#ifndef HTE_ENTITY_SCHEMA_SCHEMA_H
+#define HTE_ENTITY_SCHEMA_SCHEMA_H
 
 #include <hardtack/entity.h>
 #include <string.h>
 
-#include "addons/entity/form.pb-c.h"
-#include "addons/entity/form/stamp.h"
+#include "addons/entity/schema.pb-c.h"
+#include "addons/entity/schema/stamp.h"
 #include "proto/admin/admin.pb-c.h"
 
 #define HTE_SCHEMA_BYTES_MAX ((size_t)512 * 1024)
@@ -26,7 +26,7 @@
  * no new field in the schema, and earlier releases see only some unused
  * messages.
  *
- * For C, form.c builds the message from ht_entity_type.tables.  Python
+ * For C, schema.c builds the message from ht_entity_type.tables.  Python
  * builds its own, and passes it in `reserved1` of the state's descriptor.
  * Python also adds a field named "key" to each row type, which gives the type
  * of the keys and is never stored.  rows.py duplicates both constants. */
@@ -76,15 +76,15 @@ struct hte_schema {
  * hte_schema_unpack() if the bytes are not a valid schema. */
 struct hte_schema *hte_schema_new(const ht_entity_type *type);
 struct hte_schema *hte_schema_unpack(ht_bytes packed);
-void hte_schema_free(struct hte_schema *form); /* does nothing for NULL */
+void hte_schema_free(struct hte_schema *schema); /* does nothing for NULL */
 
 /* Returns the message type with this name, or NULL. */
 const Hardtack__Admin__MessageType *
-hte_schema_message(const struct hte_schema *form, const char *name);
+hte_schema_message(const struct hte_schema *schema, const char *name);
 
 /* Returns the note (traits and hash of the default) for one of the schema's
  * fields, or NULL if there is none. */
-const Hardtack__Hub__Note *hte_schema_note(const struct hte_schema *form,
+const Hardtack__Hub__Note *hte_schema_note(const struct hte_schema *schema,
                                            const Hardtack__Admin__Field *field);
 
 /* These two functions compare schemas, and return false if either is NULL.
@@ -95,11 +95,11 @@ bool hte_schema_resembles(const struct hte_schema *a,
                           const struct hte_schema *b);
 
 /* Returns whether a stored state must be migrated before it matches the schema.
- * `form` may be NULL. */
-static inline bool hte_schema_must_migrate(const struct hte_schema *form,
+ * `schema` may be NULL. */
+static inline bool hte_schema_must_migrate(const struct hte_schema *schema,
                                            ht_bytes state)
 {
-    return form != NULL && hte_stamp_is_below(state, form->migrates_to);
+    return schema != NULL && hte_stamp_is_below(state, schema->migrates_to);
 }
 
 /* A subprocess sends its schema as an extra field in its service's description.
@@ -112,7 +112,7 @@ static inline bool hte_schema_must_migrate(const struct hte_schema *form,
  * anywhere else in an offer.  hte_schema_detach_history() removes it, and
  * returns whether it was there. */
 void hte_schema_attach(struct hti_bytes *description,
-                       const struct hte_schema *form,
+                       const struct hte_schema *schema,
                        bool has_history);
 ht_bytes hte_schema_detach(ht_bytes *description);
 bool hte_schema_detach_history(ht_bytes *packed);
@@ -122,4 +122,4 @@ bool hte_schema_detach_history(ht_bytes *packed);
 bool hte_described_service(const ht_entity_type *type,
                            const ProtobufCService **ret_service);
 
-#endif /* HTE_ENTITY_FORM_FORM_H */
+#endif /* HTE_ENTITY_SCHEMA_SCHEMA_H */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* value.c - judges changes to a single field's type, and changes to enums. */
-#include "addons/entity/form/value.h"
+#include "addons/entity/schema/value.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -270,13 +270,14 @@ bool hte_has_duplicates(const Field *list, ht_bytes packed, bool by_key)
 
 /* ---- enums --------------------------------------------------------------- */
 
-const Enum *hte_enum_of(const struct hte_schema *form, const Field *field)
+const Enum *hte_enum_of(const struct hte_schema *schema, const Field *field)
 {
     for (size_t i = 0; field != NULL && field->type == TYPE(ENUM) &&
-                       i < form->description->n_enums;
+                       i < schema->description->n_enums;
          i++) {
-        if (strcmp(form->description->enums[i]->name, field->type_name) == 0) {
-            return form->description->enums[i];
+        if (strcmp(schema->description->enums[i]->name, field->type_name) ==
+            0) {
+            return schema->description->enums[i];
         }
     }
     return NULL;

@@ -20,10 +20,10 @@
  * reports.  This module does no I/O and reads no clock.
  *
  * Thread: the member's actor. */
-#ifndef HTI_KV_FORM_PROBATION_H
-#define HTI_KV_FORM_PROBATION_H
+#ifndef HTI_KV_FORMATION_PROBATION_H
+#define HTI_KV_FORMATION_PROBATION_H
 
-#include "addons/store/kv/form/plan.h"
+#include "addons/store/kv/formation/plan.h"
 
 #define HTI_KV_WITNESSES_MAX 256
 #define HTI_KV_WITHDRAWN_MAX 256
@@ -74,4 +74,4 @@ void hts_kv_probation_update(struct hts_kv_probation *probation,
                              uint64_t now_ms,
                              struct hts_kv_plan *plan);
 
-#endif /* HTI_KV_FORM_PROBATION_H */
+#endif /* HTI_KV_FORMATION_PROBATION_H */

@@ -2,16 +2,16 @@
 /* compare.h - determines whether new code can read what earlier code has
  * stored.
  *
- * Two schemas (form.h) are compared by their field numbers, at every level of
+ * Two schemas (schema.h) are compared by their field numbers, at every level of
  * nesting, and also by the names of enum values, by oneofs and by defaults.
  * Simply trying to decode the data would not be enough, because protobuf-c
  * accepts many mismatched types.  docs/data.md lists the verdicts.
  *
  * These functions may be called from any thread. */
-#ifndef HTE_ENTITY_FORM_COMPARE_H
-#define HTE_ENTITY_FORM_COMPARE_H
+#ifndef HTE_ENTITY_SCHEMA_COMPARE_H
+#define HTE_ENTITY_SCHEMA_COMPARE_H
 
-#include "addons/entity/form/form.h"
+#include "addons/entity/schema/schema.h"
 
 #define HTE_FINDING_MAX 400
 
@@ -49,7 +49,7 @@ void hte_list_changed_oneofs(const struct hte_schema *was,
 /* Returns whether the new schema could misread any method's request message, as
  * stored in a post. */
 bool hte_change_misreads_posts(const struct hte_change *change);
-bool hte_schema_has_table(const struct hte_schema *form, const char *name);
+bool hte_schema_has_table(const struct hte_schema *schema, const char *name);
 /* Returns whether an SQL view that was made for the old schema could misread a
  * row that the new code writes to this table. */
 bool hte_change_breaks_view(const struct hte_change *change, const char *table);
@@ -79,4 +79,4 @@ void hte_change_check_post(const struct hte_change *change,
                            hte_finding_fn fn,
                            void *arg);
 
-#endif /* HTE_ENTITY_FORM_COMPARE_H */
+#endif /* HTE_ENTITY_SCHEMA_COMPARE_H */

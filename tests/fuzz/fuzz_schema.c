@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_form.c - a form comes from a subprocess or from the store, so any bytes
- * must be safe to unpack and to compare, and so must any state.
+/* fuzz_schema.c - unpacks and compares arbitrary schemas and states.  A schema
+ * comes from a subprocess or from the store, so any bytes must be safe.
  *
- * Input: a packed form.  The same bytes also serve as a state and a row. */
+ * Input: a packed schema.  The same bytes also serve as a state and a row. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "addons/entity/form/compare.h"
+#include "addons/entity/schema/compare.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_finding(void *arg, enum hte_verdict verdict, const char *text)
@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const ht_behavior none;
     static struct hte_schema *known;
     const ht_bytes input = {data, size};
-    struct hte_schema *form = hte_schema_unpack(input);
+    struct hte_schema *schema = hte_schema_unpack(input);
     struct hti_bytes cut = {0}, rest = {0};
 
     if (known == NULL) {
@@ -48,10 +48,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             .state = &hardtack__admin__description__descriptor});
     }
     compare((struct hte_change){known, known, known}, input);
-    if (form != NULL) {
-        compare((struct hte_change){known, known, form}, known->types);
-        compare((struct hte_change){form, known, known}, input);
-        compare((struct hte_change){form, form, known}, known->types);
+    if (schema != NULL) {
+        compare((struct hte_change){known, known, schema}, known->types);
+        compare((struct hte_change){schema, known, known}, input);
+        compare((struct hte_change){schema, schema, known}, known->types);
     }
     hte_stamp_split(input, &hardtack__admin__field__descriptor, &cut, &rest);
     if (cut.len + rest.len > size ||
@@ -60,6 +60,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     hti_bytes_fini(&cut);
     hti_bytes_fini(&rest);
-    hte_schema_free(form);
+    hte_schema_free(schema);
     return 0;
 }

@@ -3,10 +3,10 @@
  * has changed, without regard to the enclosing message.
  *
  * These functions may be called from any thread. */
-#ifndef HTE_ENTITY_FORM_VALUE_H
-#define HTE_ENTITY_FORM_VALUE_H
+#ifndef HTE_ENTITY_SCHEMA_VALUE_H
+#define HTE_ENTITY_SCHEMA_VALUE_H
 
-#include "addons/entity/form/compare.h"
+#include "addons/entity/schema/compare.h"
 
 #define HTE_TYPE_BYTES 96
 #define TYPE(name)     HARDTACK__ADMIN__TYPE__##name
@@ -47,10 +47,10 @@ enum hte_fate { HTE_SAME, HTE_RENAMED, HTE_REMOVED, HTE_CONFUSED };
 
 /* Returns the field's enum type, or NULL if `field` is NULL or is not an
  * enum. */
-const Enum *hte_enum_of(const struct hte_schema *form, const Field *field);
+const Enum *hte_enum_of(const struct hte_schema *schema, const Field *field);
 /* Returns the first name that the enum gives this number, or NULL.  `type` may
  * be NULL. */
 const char *hte_enum_name(const Enum *type, int32_t number);
 enum hte_fate hte_enum_fate(const struct hte_enums *enums, int32_t number);
 
-#endif /* HTE_ENTITY_FORM_VALUE_H */
+#endif /* HTE_ENTITY_SCHEMA_VALUE_H */

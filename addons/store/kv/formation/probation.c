@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* probation.c - looks for *witnesses*, peers that know of another store with
  * the same name as our newly created one.  See probation.h for the rules. */
-#include "addons/store/kv/form/probation.h"
+#include "addons/store/kv/formation/probation.h"
 
 #include <stdio.h>
 #include <string.h>

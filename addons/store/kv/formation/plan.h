@@ -11,8 +11,8 @@
  * - A *seat* is a member's entry in the Raft configuration.
  * - A Raft group is *finished* once it has applied its first command, Found.
  *   Only then does it accept writes. */
-#ifndef HTI_KV_FORM_PLAN_H
-#define HTI_KV_FORM_PLAN_H
+#ifndef HTI_KV_FORMATION_PLAN_H
+#define HTI_KV_FORMATION_PLAN_H
 
 #include <hardtack/raft.h>
 
@@ -89,4 +89,4 @@ void hts_kv_plan(const struct hts_kv_view *view, struct hts_kv_plan *ret_plan);
  * change the hash. */
 uint64_t hts_kv_view_digest(const struct hts_kv_view *view);
 
-#endif /* HTI_KV_FORM_PLAN_H */
+#endif /* HTI_KV_FORMATION_PLAN_H */

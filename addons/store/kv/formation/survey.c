@@ -4,7 +4,7 @@
  * the node cannot supply one, we assemble a report from the member's Raft
  * status, which every release provides, and from the id of the store that the
  * node's front has contacted. */
-#include "addons/store/kv/form/survey.h"
+#include "addons/store/kv/formation/survey.h"
 
 #include <hardtack/args.h>
 #include <hardtack/layer.h>
@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "addons/store/kv/form/list.h"
+#include "addons/store/kv/formation/list.h"
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/request/client.h"
 #include "hardtack/raft.pb-c.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* list.c - validates and sorts the node names in a store's `members`
  * setting. */
-#include "addons/store/kv/form/list.h"
+#include "addons/store/kv/formation/list.h"
 
 #include <stdio.h>
 #include <stdlib.h>

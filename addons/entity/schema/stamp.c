@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stamp.c - implements the stamp, which records the version of a serialized
  * state.  See stamp.h. */
-#include "addons/entity/form/stamp.h"
+#include "addons/entity/schema/stamp.h"
 
 #include "proto/pb.h"
 
