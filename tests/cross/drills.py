@@ -25,7 +25,7 @@ from ledger.load import Load
 from ledger.manual import Procedure
 from table import Cells, Limit
 
-RESTORING, STORE, UPGRADING = "docs/restoring.md", "docs/store-operations.md", "docs/upgrading.md"
+RESTORING, STORE, SUBPROCESSES = "docs/restoring.md", "docs/store-operations.md", "docs/subprocesses.md"
 NODE_IS_GONE = ("NodeDown", "PeerDown")
 
 
@@ -371,7 +371,7 @@ def ship(drill, release):
 
 def go_back(drill):
     is_isolated = drill.placement.process == "subprocess"
-    with Procedure(UPGRADING, "A bad release of your code", {"shop.so": "shop.py"} if drill.placement.language == "python" else None) as steps:
+    with Procedure(SUBPROCESSES, "A bad release of your code", {"shop.so": "shop.py"} if drill.placement.language == "python" else None) as steps:
         steps.step(*drill.hosts)
         steps.step(*[drill.d] * is_isolated)
         steps.step(*drill.hosts * (not is_isolated))
