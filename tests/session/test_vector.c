@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_vector.c - the test vector of docs/protocol.md, which was computed from
+/* test_vector.c - the test vector of proto/protocol.md, which was computed from
  * that page's formulas with Python's BLAKE2b. */
 #include <stdio.h>
 
@@ -10,7 +10,7 @@
 static ht_bytes text_of(const char *name)
 {
     static char line[1024];
-    FILE *page = fopen("docs/protocol.md", "r");
+    FILE *page = fopen("proto/protocol.md", "r");
     char head[32];
     size_t len = (size_t)snprintf(head, sizeof(head), "%-15s = ", name);
 

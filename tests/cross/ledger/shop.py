@@ -83,7 +83,7 @@ class Entities(hardtack.Actor):
 
 
 async def call_with_key(node, name, method, key, age_ms, *args):
-    """docs/protocol.md describes the framing.  Both messages are so short that their length is a varint of one byte."""
+    """proto/protocol.md describes the framing.  Both messages are so short that their length is a varint of one byte."""
     codec = shape_of(Ledger).service.method(method.lower())
     data = codec.encode_request((key, *args), {})
     request = CallRequest(name, method, (1 + len(data)).to_bytes(8, "big") + bytes([len(data)]) + data, str(key))
