@@ -91,7 +91,7 @@ def restore_store(drill, loss):
 
 
 def replace_volume_of_a(drill):
-    with Procedure("docs/store-by-hand.md", "A lost volume") as steps:
+    with Procedure(STORE, "Bringing back a lost member") as steps:
         for machine in (drill.a, drill.b, drill.a, drill.b):
             steps.step(machine)
 
