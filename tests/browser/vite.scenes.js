@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// An app that the real Vite has built runs in the three ways of docs/javascript.md, and one of SvelteKit runs with the policy of docs/gateway.md.
+// An app that the real Vite has built runs in the three ways of docs/javascript.md, and one of SvelteKit runs with the policy of examples/gateway.
 "use strict";
 const assert = require("node:assert");
 const { execFileSync, spawn } = require("node:child_process");
@@ -150,7 +150,7 @@ async function fromAnotherOrigin(scene) {
 
 async function svelteKit(scene) {
   const settings = "pages = app/build\nweb_app = yes\n";
-  const policy = /^page_policy = .*\n/m.exec(fs.readFileSync(path.join(ROOT, "docs", "gateway.md"), "utf8"))[0];
+  const policy = /^page_policy = .*\n/m.exec(fs.readFileSync(path.join(ROOT, "examples", "gateway", "README.md"), "utf8"))[0];
   makeApp(scene, SVELTE_APP);
   execFileSync(process.execPath, [VITE, "build"], { ...optionsOf(scene), stdio: "pipe", timeout: LIMIT_MS });
   assert.ok(fs.existsSync(scene.path("app/build/about.html.br")));
