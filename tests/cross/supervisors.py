@@ -255,7 +255,7 @@ LIMITS = [
     Limit(Cells("children_start_in_order", "subprocess|node|python-node"), "docs/kinds.md", "The child starts in the background."),
     Limit(Cells("a_child_can_use_an_earlier_one_while_it_stops", "local|subprocess|node"), "docs/actors.md", "`terminate` may not wait."),
     Limit(Cells("no_successor_starts_beside_a_blocked_child", "python*"), "docs/python.md",
-          "A hook holds the others up for 5 s at most, or for the child's option `shutdown`."),
+          "A hook holds up the others for no longer than the child's `shutdown` option"),
 ]
 SLICES = {
     "test": [Cells("*", "local"), Cells("one_for_all|a_child_can_use*", "python")],
