@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kind_wire.h - the messages between a spawner (spawn_on.c) and the actor that
- * offers a kind (kind.c).  docs/protocol.md describes their encoding.
+ * offers a kind (kind.c).  proto/protocol.md describes their encoding.
  *
  * The spawner *begins* a spawn with a call, whose reply contains the child's
  * pid.  It then sends a cast to *confirm* the spawn, or to *abort* it if it has

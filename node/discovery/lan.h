@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lan.h - discovers the cluster's nodes on the local network.
  *
- * Each node announces itself with a UDP packet (docs/protocol.md), sent by both
- * multicast and broadcast.  It sends five announcements in its first few
+ * Each node announces itself with a UDP packet (proto/protocol.md), sent by
+ * both multicast and broadcast.  It sends five announcements in its first few
  * seconds, then one every 30 s, and an extra one whenever it hears from a new
  * node.
  *

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_envelope.c - our codec of the hot messages against protobuf-c: what both
  * take has the same content, and where only one takes it, there is a reason
- * that docs/protocol.md lists.  What we take, encoded again and decoded, is
+ * that proto/protocol.md lists.  What we take, encoded again and decoded, is
  * what it was.
  *
  * Input: one payload.  It is also tried as the fields of a message, for which
