@@ -40,9 +40,9 @@
          .example = "/etc/hardtack/kv-secret",                                 \
          .option = "kv-secret-file",                                           \
          .help =                                                               \
-             "A file that is needed only to upgrade a store created before "   \
-             "release 0.1.0.  Such a store has no secret with which its "      \
-             "members can authenticate each other, so they derive one from "   \
+             "A file that is needed only to upgrade an old store that has no " \
+             "secret yet; see CHANGELOG.md.  The members need a secret to "    \
+             "authenticate each other, so they derive one from "               \
              "this file.  Create the file with `hardtack cookie -o FILE`, "    \
              "and give a copy to every member but to no other node.  The "     \
              "setting is needed only for the first start after the upgrade, "  \
