@@ -16,8 +16,7 @@
 
 /* ---- breaking forwarding deadlocks --------------------------------------- */
 
-/* Records that a pause has timed out.  A series of such timeouts is called a
- * *jam*.
+/* Records that a pause has timed out.
  *
  * Actors that forward to each other in a cycle can all end up paused, each
  * waiting for the next.  Forwarding one cast per timeout would never clear such
@@ -26,30 +25,31 @@
  * cannot tell the difference.  To let a slow target catch up, we release the
  * backlog only after the 1st, 2nd, 4th, 8th and so on of the consecutive
  * timeouts. */
-static void note_timeout(ht_actor *a, struct hti_jam *jam)
+static void note_timeout(ht_actor *a, struct hti_timed_out_pauses *pauses)
 {
-    jam->timeouts++;
-    jam->seen_ns = hti_now(a->node);
-    if ((jam->timeouts & (jam->timeouts - 1)) == 0) {
-        jam->free_casts = (uint32_t)HTI_LOAD_MESSAGES(atomic_load(&a->load));
+    pauses->timeouts++;
+    pauses->seen_ns = hti_now(a->node);
+    if ((pauses->timeouts & (pauses->timeouts - 1)) == 0) {
+        pauses->free_casts = (uint32_t)HTI_LOAD_MESSAGES(atomic_load(&a->load));
     }
 }
 
 /* Returns whether the actor may continue without pausing, even though a target
- * is full.  The jam state is reset once no target has been full for
- * timeout_ms. */
-static bool skips_pause(ht_node *node, struct hti_jam *jam, uint32_t timeout_ms)
+ * is full.  `pauses` is reset once no target has been full for timeout_ms. */
+static bool skips_pause(ht_node *node,
+                        struct hti_timed_out_pauses *pauses,
+                        uint32_t timeout_ms)
 {
     uint64_t now_ns = hti_now(node);
 
-    if (now_ns - jam->seen_ns > timeout_ms * UINT64_C(1000000)) {
-        *jam = (struct hti_jam){0};
+    if (now_ns - pauses->seen_ns > timeout_ms * UINT64_C(1000000)) {
+        *pauses = (struct hti_timed_out_pauses){0};
     }
-    jam->seen_ns = now_ns;
-    if (jam->free_casts == 0) {
+    pauses->seen_ns = now_ns;
+    if (pauses->free_casts == 0) {
         return false;
     }
-    jam->free_casts--;
+    pauses->free_casts--;
     return true;
 }
 
@@ -90,7 +90,8 @@ static void start_pause(ht_actor *self, ht_ref target, uint32_t timeout_ms)
         return;
     }
     in = hti_inbox_of(self);
-    if (in->pause != NULL || skips_pause(self->node, &in->jam, timeout_ms) ||
+    if (in->pause != NULL ||
+        skips_pause(self->node, &in->timed_out_pauses, timeout_ms) ||
         hti_timer_new(self, hti_deadline(self->node, timeout_ms), 0,
                       &in->pause) != HT_OK) {
         return;
@@ -130,12 +131,12 @@ bool hti_pause_is_ended_by(const ht_actor *a, struct hti_item *item)
 
 void hti_pause_end(ht_actor *a, struct hti_item *item)
 {
-    struct hti_jam *jam = &hti_inbox_of(a)->jam;
+    struct hti_timed_out_pauses *pauses = &hti_inbox_of(a)->timed_out_pauses;
 
     if (item->kind == HTI_ITEM_TIMER) {
-        note_timeout(a, jam);
+        note_timeout(a, pauses);
     } else {
-        *jam = (struct hti_jam){0};
+        *pauses = (struct hti_timed_out_pauses){0};
     }
     stop_pause(a);
     if (item->kind == HTI_ITEM_TIMER) {

@@ -37,7 +37,7 @@ static void hold(bool on)
 }
 
 /* Sends until the router itself refuses, while no time passes. */
-static void jam(enum style style)
+static void fill_router(enum style style)
 {
     static const ht_behavior handler = {.handle = route},
                              loop = {.init = route_all};
@@ -62,7 +62,7 @@ static void jam(enum style style)
 EVERYWHERE(a_router_stops_its_senders_and_loses_nothing)
 {
     for (enum style style = 0; style < STYLES; style++) {
-        jam(style);
+        fill_router(style);
         CHECK_OK(ht_drain(a.node, router));
         hold(false);
         run(TIMEOUT_MS / 2);
@@ -75,7 +75,7 @@ EVERYWHERE(a_router_forwards_its_backlog_after_ever_more_timeouts)
 {
     static const unsigned casts[] = {MAILBOX, MAILBOX, 1, MAILBOX, 1};
 
-    jam(HANDLER);
+    fill_router(HANDLER);
     run(TIMEOUT_MS / 2);
     for (size_t i = 0; i < sizeof(casts) / sizeof(*casts); i++) {
         unsigned before = forwarded;
@@ -137,7 +137,7 @@ EVERYWHERE(full_routers_that_forward_to_each_other_do_not_deadlock)
 
 EVERYWHERE(a_paused_router_can_be_stopped)
 {
-    jam(HANDLER);
+    fill_router(HANDLER);
     CHECK_OK(ht_stop(a.node, router, NULL));
     settle();
     CHECK(!ht_is_alive(a.node, router));
