@@ -13,7 +13,7 @@
 #include "base/report/invalid.h"
 
 _Static_assert(sizeof(struct hti_failed_send) <= HTI_ERROR_MESSAGE_BYTES,
-               "a miss is kept in the room of an error message");
+               "a failed send must fit in the buffer for an error message");
 
 static _Thread_local char *last_failed_send;
 /* The last cast that this thread could not forward.  The actor's pid and its

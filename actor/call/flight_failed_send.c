@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* flight_miss.c - turns the record of a failed call into the thread's
+/* flight_failed_send.c - turns the record of a failed call into the thread's
  * failed-send record (state/failed_send.h), from which ht_explain() produces
  * its text. */
 #include <string.h>
@@ -14,11 +14,11 @@
 
 bool hti_flight_fail(struct hti_flight *f,
                      const char *reason,
-                     const struct hti_failed_send *miss)
+                     const struct hti_failed_send *failed_send)
 {
     f->has_failed_send = true;
-    return hti_flight_finish(f, miss->err, hti_bytes_of(reason),
-                             (ht_bytes){miss, FAILED_SEND_BYTES}, NULL);
+    return hti_flight_finish(f, failed_send->err, hti_bytes_of(reason),
+                             (ht_bytes){failed_send, FAILED_SEND_BYTES}, NULL);
 }
 
 HTI_RARE void hti_flight_keep_name(struct hti_flight *f, ht_bytes name)
