@@ -10,6 +10,7 @@
 #define HTI_ACTOR_RUN_ADJUST_H
 
 #include "actor/state/state.h"
+#include "base/os/locked.h"
 
 /* ---- actors that act for others ----------------------------------------- */
 
@@ -74,6 +75,7 @@ static inline void hti_actor_mark_early_stop(ht_actor *self)
  * this one.  May be called from any thread that holds node->lock. */
 static inline void hti_actor_note_far_link(ht_actor *actor)
 {
+    HTI_ASSERT_LOCKED(&actor->node->lock);
     actor->was_linked = true;
 }
 

@@ -19,10 +19,12 @@ static uint64_t now_ns;
 static void look_after(uint64_t ns, uint64_t pid)
 {
     now_ns += ns;
-    hti_busy_look(&busy, now_ns);
+    pthread_mutex_lock(&sched_set.handoff_lock);
+    hti_busy_look(&node, now_ns);
     if (pid != 0) {
-        hti_busy_sample(&busy, pid);
+        hti_busy_sample(&node, pid);
     }
+    pthread_mutex_unlock(&sched_set.handoff_lock);
     busy.was_active = pid != 0;
 }
 
@@ -68,9 +70,11 @@ TEST(test_many_brief_actors_do_not_displace_a_busy_one)
 {
     for (uint64_t i = 0; i < 1000; i++) {
         look_after(10 * MS, HOG);
+        pthread_mutex_lock(&sched_set.handoff_lock);
         for (uint64_t k = 0; k < 8; k++) {
-            hti_busy_sample(&busy, OTHER + 8 * i + k);
+            hti_busy_sample(&node, OTHER + 8 * i + k);
         }
+        pthread_mutex_unlock(&sched_set.handoff_lock);
     }
     assert_int_equal(busy.count, HTI_BUSY_MAX);
     assert_int_equal(hti_busy_percent(&node, HOG), 99);

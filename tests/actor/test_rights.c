@@ -2,6 +2,7 @@
 /* Whether a cast of a peer is let in, while names, groups and rules change: by
  * the words that are kept, against hti_may() over all that the actor is called.
  */
+#include "actor/registry/records.h"
 #include "actor/registry/rights.h"
 #include "actor/state/slot.h"
 #include "base/access/policy_internal.h"
@@ -204,9 +205,12 @@ static void check_signals(const struct known *a, size_t who)
 {
     const struct hti_rights *r = &rights[who];
     uint64_t pid = a->ref.pid;
-    bool any = may(a, who, NULL);
+    bool any = may(a, who, NULL), knows;
 
-    CHECK(hti_rt_may_know(node, r, pid) == any);
+    hti_lock(&node->directory->lock);
+    knows = hti_rt_may_know(node, r, pid);
+    hti_unlock(&node->directory->lock);
+    CHECK(knows == any);
     CHECK(hti_rights_may_send(node, r, pid, hti_actor_flags(node, pid),
                               (ht_bytes){0}) == any);
     if (closing[who]) {
@@ -288,8 +292,13 @@ TEST(test_random_rules_names_and_groups)
 
 static bool finds(size_t who, const char *name, bool system)
 {
-    return hti_rt_may_find(node, &rights[who],
-                           &(struct hti_told_name){name, 1, system});
+    bool yes;
+
+    hti_lock(&node->directory->lock);
+    yes = hti_rt_may_find(node, &rights[who],
+                          &(struct hti_told_name){name, 1, system});
+    hti_unlock(&node->directory->lock);
+    return yes;
 }
 
 TEST(test_a_peer_is_told_names_that_it_may_send_to)
@@ -397,6 +406,16 @@ static void set_rule(struct hti_rule rule)
     hti_rt_set_policy(node, only);
 }
 
+static bool has_rules(const struct hti_rights *peer)
+{
+    bool yes;
+
+    hti_lock(&node->directory->lock);
+    yes = hti_rt_has_rules(node, peer);
+    hti_unlock(&node->directory->lock);
+    return yes;
+}
+
 /* Nothing here takes the peer's word, as a cluster would for the last rule.  So
  * that rule shows whether patterns are tried. */
 TEST(test_no_pattern_is_tried_for_a_peer_that_stays)
@@ -407,11 +426,11 @@ TEST(test_no_pattern_is_tried_for_a_peer_that_stays)
     set_rule((struct hti_rule){.peer = "a@*", .target = "admin"});
     hti_rt_set_rights(node, &peer,
                       &(struct hti_principal){HTI_CERTIFIED, .name = "a@h"});
-    CHECK(hti_rt_has_rules(node, &peer));
+    CHECK(has_rules(&peer));
     hti_rt_set_rights(node, &peer,
                       &(struct hti_principal){HTI_CERTIFIED, .name = "b@h"});
     set_rule((struct hti_rule){.peer = "b@*", .target = "admin"});
-    CHECK(!hti_rt_has_rules(node, &peer));
+    CHECK(!has_rules(&peer));
     CHECK(!hti_rt_may(node, &peer, HTI_ADMIN,
                       &(struct hti_object){.text = "hardtack.admin"}, "Stop"));
     hti_rights_fini(&peer);

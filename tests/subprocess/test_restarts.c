@@ -344,9 +344,14 @@ TEST(test_each_bit_of_an_index_tells_process_proxies_apart)
     ht_node *node = node_at(PARENT);
 
     for (uint32_t bit = 0; bit < HTI_INDEX_BITS; bit++) {
+        bool is_registered;
+
         assert_null(hti_slot_of(node, process | 1u << bit));
-        CHECK(hti_slot_register_process_proxy(hti_slot_at(node, bit + 1),
-                                              process | 1u << bit));
+        pthread_mutex_lock(&node->lock);
+        is_registered = hti_slot_register_process_proxy(
+            hti_slot_at(node, bit + 1), process | 1u << bit);
+        pthread_mutex_unlock(&node->lock);
+        CHECK(is_registered);
     }
     for (uint32_t bit = 0; bit < HTI_INDEX_BITS; bit++) {
         CHECK(hti_slot_of(node, process | 1u << bit) ==
