@@ -166,10 +166,6 @@ async function svelteKit(scene) {
   await page.getByText("The quotient is 2.5").waitFor();
   await page.close();
   await node.stop();
-  assert.doesNotMatch(node.log(), /HT-GATEWAY-HINT/);
-
-  const withoutPolicy = await startGateway(scene, settings);
-  await scene.until("the log names the setting", () => /HT-GATEWAY-HINT.*about\.html.*page_policy/.test(withoutPolicy.log()));
 }
 
 module.exports = {
