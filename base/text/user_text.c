@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* user_text.c - converts text from editors to UTF-8 with LF line ends, and
- * removes invisible characters and comments. */
+/* user_text.c - converts the line ends of text from editors to LF, and removes
+ * invisible characters and comments. */
 #include "base/text/user_text.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "base/data/bytes.h"
 #include "base/text/utf8.h"
 
 #define BYTE_ORDER_MARK 0xfeffu
@@ -101,97 +100,12 @@ size_t hti_text_plain(char *line, size_t len)
     return trim(line, out);
 }
 
-/* ---- encodings ---------------------------------------------------------- */
+/* ---- lines -------------------------------------------------------------- */
 
 static bool begins(const char *text, size_t len, const char *with, size_t n)
 {
     return len >= n && memcmp(text, with, n) == 0;
 }
-
-static uint32_t get_unit(const char *text, size_t width, bool big_endian)
-{
-    const uint8_t *bytes = (const uint8_t *)text;
-
-    return (uint32_t)(big_endian ? hti_get_be(bytes, width)
-                                 : hti_get_le(bytes, width));
-}
-
-/* Returns whether the text appears to use code units of the given width and
- * byte order.  If there is no byte order mark, we can tell from the first
- * character, because all of our formats start with ASCII. */
-static bool
-has_units(const char *text, size_t len, size_t width, bool big_endian)
-{
-    uint32_t first = len >= width ? get_unit(text, width, big_endian) : 0;
-
-    return first == BYTE_ORDER_MARK || (first > 0 && first < 0x80);
-}
-
-/* Decodes one UTF-16 character.  Returns its length in bytes, or 0 if it is
- * invalid. */
-static size_t
-next_utf16(const char *text, size_t len, bool big_endian, uint32_t *ret_c)
-{
-    uint32_t high = len >= 2 ? get_unit(text, 2, big_endian) : 0xdc00;
-    uint32_t low = len >= 4 ? get_unit(text + 2, 2, big_endian) : 0;
-
-    if (hti_is_scalar(high)) {
-        *ret_c = high;
-        return 2;
-    }
-    if (high >= 0xdc00 || low < 0xdc00 || low > 0xdfff) {
-        return 0;
-    }
-    *ret_c = 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
-    return 4;
-}
-
-/* Converts UTF-16 to UTF-8 in place.  Returns NULL on success, or a description
- * of the problem.  The output can be longer than the input, so we first move
- * the input to the end of the buffer. */
-static const char *
-from_utf16(char *text, size_t *len, size_t room, bool big_endian)
-{
-    size_t at = room - *len, out = 0;
-
-    memmove(text + at, text, *len);
-    while (at < room) {
-        uint8_t bytes[4];
-        uint32_t c = 0;
-        size_t n = next_utf16(text + at, room - at, big_endian, &c);
-
-        if (n == 0) {
-            return "begins as UTF-16, but goes on as something else";
-        }
-        at += n;
-        n = hti_utf8_encode(bytes, c);
-        if (out + n > at) {
-            return "is in UTF-16, and too large";
-        }
-        memcpy(text + out, bytes, n);
-        out += n;
-    }
-    *len = out;
-    return NULL;
-}
-
-/* Detects the text's encoding, and converts it to UTF-8 if necessary.  Returns
- * NULL on success, or a description of the problem. */
-static const char *to_utf8(char *text, size_t *len, size_t room)
-{
-    if (has_units(text, *len, 4, false) || has_units(text, *len, 4, true)) {
-        return "is in UTF-32";
-    }
-    if (has_units(text, *len, 2, false)) {
-        return from_utf16(text, len, room, false);
-    }
-    if (has_units(text, *len, 2, true)) {
-        return from_utf16(text, len, room, true);
-    }
-    return begins(text, *len, "{\\rtf", 5) ? "is rich text (RTF)" : NULL;
-}
-
-/* ---- lines -------------------------------------------------------------- */
 
 static size_t cut_comment(char *line, size_t len)
 {
@@ -253,26 +167,21 @@ static size_t clean_lines(enum hti_text_form form, char *text, size_t *len)
 ht_err hti_text_decode(enum hti_text_form form,
                        char *text,
                        size_t *len,
-                       size_t room,
                        const char *what,
                        char *why,
                        size_t why_len)
 {
-    const char *wrong = to_utf8(text, len, room);
     size_t line;
 
-    if (wrong != NULL) {
+    if (begins(text, *len, "{\\rtf", 5)) {
         (void)snprintf(why, why_len,
-                       "%s: the text %s; save it as plain text in UTF-8", what,
-                       wrong);
+                       "%s: the text is rich text (RTF); " HTI_TEXT_ADVICE,
+                       what);
         return HT_ECONFIG;
     }
     line = clean_lines(form, text, len);
     if (line != 0) {
-        (void)snprintf(why, why_len,
-                       "%s:%zu: a NUL byte; the file is binary, or a part of "
-                       "it is in UTF-16; save it as plain text in UTF-8",
-                       what, line);
+        (void)snprintf(why, why_len, "%s:%zu: " HTI_TEXT_HAS_NUL, what, line);
         return HT_ECONFIG;
     }
     return HT_OK;

@@ -125,9 +125,18 @@ static bool same_cookies(const struct hti_cookies *a,
     return same;
 }
 
+/* Returns whether the file starts with the byte order mark of UTF-16.  The
+ * check for NUL bytes misses such a file if it has no ASCII character, not even
+ * a line end, and any other bytes would pass for a cookie. */
+static bool has_utf16_mark(const char *text, size_t len)
+{
+    return len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 ||
+                        memcmp(text, "\xfe\xff", 2) == 0);
+}
+
 /* Checks the cookies for a byte order mark or other invisible characters.  Sets
- * has_marks if decoding the file's `len` bytes as text would yield different
- * cookies than the raw bytes did. */
+ * has_marks if the file's `len` bytes are not text, or if decoding them would
+ * yield different cookies than the raw bytes did. */
 static ht_err find_marks(struct hti_cookies *cookies, size_t len)
 {
     struct hti_cookies plain = {0};
@@ -138,12 +147,10 @@ static ht_err find_marks(struct hti_cookies *cookies, size_t len)
         return err;
     }
     memcpy(plain.text, cookies->text, len);
-    if (hti_text_decode(HTI_TEXT_PLAIN, plain.text, &len,
-                        HTI_COOKIE_FILE_BYTES_MAX, "", why,
-                        sizeof(why)) == HT_OK) {
-        cookies->has_marks =
-            !split(&plain, len) || !same_cookies(cookies, &plain);
-    }
+    cookies->has_marks = has_utf16_mark(plain.text, len) ||
+                         hti_text_decode(HTI_TEXT_PLAIN, plain.text, &len, "",
+                                         why, sizeof(why)) != HT_OK ||
+                         !split(&plain, len) || !same_cookies(cookies, &plain);
     hti_cookies_fini(&plain);
     return HT_OK;
 }
@@ -167,6 +174,10 @@ static ht_err read_cookies(const char *path,
 
     if (err != HT_OK) {
         return hti_start_fail(err, "%s", why);
+    }
+    if (kind != HTI_COOKIES_WEAK && has_utf16_mark(cookies->text, len)) {
+        return hti_start_fail(HT_ECONFIG, "%s is in UTF-16; " HTI_TEXT_ADVICE,
+                              path);
     }
     if (!split(cookies, len)) {
         return hti_start_fail(HT_ECONFIG, "%s holds more than %d cookies", path,

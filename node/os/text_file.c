@@ -17,7 +17,7 @@ ht_err hti_text_file_read(const char *path,
         hti_trusted_file_read(path, kind, buf, max, &len, why, why_len);
 
     if (err == HT_OK) {
-        err = hti_text_decode(form, buf, &len, max, path, why, why_len);
+        err = hti_text_decode(form, buf, &len, path, why, why_len);
     }
     if (err == HT_OK) {
         *ret_len = len;
@@ -39,7 +39,7 @@ ht_err hti_text_input_read(const char *path,
 
     if (err == HT_OK) {
         err =
-            hti_text_decode(form, buf, &len, max,
+            hti_text_decode(form, buf, &len,
                             file != NULL ? file : HTI_STDIN_NAME, why, why_len);
     }
     if (err == HT_OK) {

@@ -2,8 +2,8 @@
 /* text_file.h - reads text files written by users, such as configuration files.
  *
  * All user-edited files are read through this module, so that they accept the
- * same encodings and line endings.  base/text/user_text.h describes what is
- * accepted and how it is normalized.
+ * same line endings and byte order mark.  base/text/user_text.h describes what
+ * is accepted and how it is normalized.
  *
  * Both functions write the text to `buf`, which holds `max` bytes, and do not
  * append a NUL.  On failure, they write a message to `why` that gives the

@@ -8,13 +8,12 @@
 
 /* Returns the decoded text, or the reason of the refusal. */
 static const char *
-decode(enum hti_text_form form, const char *bytes, size_t len, size_t room)
+decode(enum hti_text_form form, const char *bytes, size_t len)
 {
     static char text[200], why[200];
 
     memcpy(text, bytes, len);
-    if (hti_text_decode(form, text, &len, room, "f", why, sizeof(why)) !=
-        HT_OK) {
+    if (hti_text_decode(form, text, &len, "f", why, sizeof(why)) != HT_OK) {
         return why;
     }
     text[len] = '\0';
@@ -22,43 +21,30 @@ decode(enum hti_text_form form, const char *bytes, size_t len, size_t room)
 }
 
 #define SAME(form, literal, want)                                              \
-    assert_string_equal(decode(HTI_TEXT_##form, BYTES(literal), 100), want)
+    assert_string_equal(decode(HTI_TEXT_##form, BYTES(literal)), want)
 #define REFUSED(literal, words)                                                \
-    CHECK(strstr(decode(HTI_TEXT_FREE, BYTES(literal), 100), words) != NULL)
+    CHECK(strstr(decode(HTI_TEXT_FREE, BYTES(literal)), words) != NULL)
 
 TEST(test_encodings)
 {
     SAME(FREE, "", "");
     SAME(FREE, "\ufeffa", "a");
-    SAME(FREE,
-         "\xff\xfe"
-         "a\0\r\0\n\0\xe9\0\x3d\xd8\x00\xde",
-         "a\n\u00e9\U0001f600");
-    SAME(FREE, "\xfe\xff\0a\x65\xe5", "a\u65e5");
-    SAME(FREE, "a\0b\0", "ab");
-    SAME(FREE, "\0a\0b", "ab");
     SAME(FREE, "# caf\xe9\n", "# caf\xe9\n");
 }
 
 TEST(test_refusals_name_the_cause)
 {
-    REFUSED("\xff\xfe\0\0a\0\0\0", "f: the text is in UTF-32");
-    REFUSED("\xff\xfe"
-            "a\0b",
-            "begins as UTF-16");
-    REFUSED("\xff\xfe\x3d\xd8"
-            "a\0",
-            "begins as UTF-16");
     REFUSED("{\\rtf1 a}", "rich text");
     REFUSED("ab\r\ncd\re\0", "f:3: a NUL byte");
 }
 
-TEST(test_utf16_stays_in_its_buffer)
+TEST(test_utf16_and_utf32_are_refused)
 {
-    static const char wide[] = "\xfe\xff\x65\xe5\x65\xe5";
-
-    CHECK(strstr(decode(HTI_TEXT_FREE, BYTES(wide), 8), "too large") != NULL);
-    assert_string_equal(decode(HTI_TEXT_FREE, BYTES(wide), 9), "\u65e5\u65e5");
+    REFUSED("\xff\xfex\0", "f:1: " HTI_TEXT_HAS_NUL);
+    REFUSED("\xfe\xff\0x", "f:1: " HTI_TEXT_HAS_NUL);
+    REFUSED("x\0y\0", "f:1: " HTI_TEXT_HAS_NUL);
+    REFUSED("\0x\0y", "f:1: " HTI_TEXT_HAS_NUL);
+    REFUSED("\xff\xfe\0\0x\0\0\0", "f:1: " HTI_TEXT_HAS_NUL);
 }
 
 TEST(test_line_ends)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_import.c - any file of an import gives lines with valid ids, or an error
  * with a text.  A file in ASCII gives the same lines when it is saved as on
- * Windows: in UTF-16, with a byte order mark and with CRLF.  Rows have valid
+ * Windows, with a byte order mark and CRLF.  Rows have valid
  * keys, and come only between their entity's line and their right count.
  *
  * Input: the file. */
@@ -77,14 +77,13 @@ static void read_all(const void *data, size_t size, struct hti_bytes *seen)
 static bool
 as_on_windows(const uint8_t *data, size_t size, struct hti_bytes *out)
 {
-    hti_bytes_put(out, "\xff\xfe", 2);
+    hti_bytes_put(out, "\xef\xbb\xbf", 3);
     for (size_t i = 0; i < size; i++) {
         if (data[i] > '~' || (data[i] < ' ' && data[i] != '\n')) {
             return false;
         }
-        hti_bytes_put(out, "\r", data[i] == '\n' ? 2 : 0);
+        hti_bytes_put(out, "\r", data[i] == '\n' ? 1 : 0);
         hti_put_u8(out, data[i]);
-        hti_put_u8(out, 0);
     }
     return true;
 }

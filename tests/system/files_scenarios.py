@@ -12,7 +12,8 @@ AS_USER = ["setpriv", "--reuid", str(USER), "--regid", str(USER), "--clear-group
 
 SAVED_AS = {
     "mark": lambda text: codecs.BOM_UTF8 + text.encode(),
-    "utf16": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
+    "notepad": lambda text: text.replace("\n", "\r\n").rstrip().encode("utf-8-sig"),
+    "crlf": lambda text: text.replace("\n", "\r\n").encode(),
     "cr": lambda text: text.replace("\n", "\r").encode(),
     "copied": lambda text: "".join(f"\u00a0 {line}\u200b\n" for line in text.splitlines()).encode(),
 }
@@ -31,7 +32,7 @@ def read(path):
 
 
 @scenario
-def files_in_every_encoding(scene):
+def files_as_editors_save_them(scene):
     """A node whose files are all saved in one of these ways joins a node with clean files."""
     scene.run("cert", "ca", "tls")
     for name in ("hub", *SAVED_AS):
@@ -59,7 +60,7 @@ def files_in_every_encoding(scene):
 @scenario
 def files_that_are_refused_name_the_cause(scene):
     cookie = read(scene.make_cookie())
-    for data, words in ((cookie.encode("utf-32"), "UTF-32"),
+    for data, words in ((cookie.encode("utf-32"), "bad:1: a NUL byte"),
                         (f'"{cookie.strip()}"\n'.encode(), "contains quotes"),
                         (b"{\\rtf1\\ansi " + cookie.encode(), "rich text"),
                         (cookie.encode() + cookie.encode("utf-16"), "bad:2: a NUL byte")):
@@ -69,6 +70,43 @@ def files_that_are_refused_name_the_cause(scene):
     for data, words in ((b"\x30\x82\x01\x00", "not DER"), (b"nothing\n", "BEGIN CERTIFICATE")):
         contains(scene.run("start", "--no-config", "--name", "a", "--hostname", "test", "--tls-cert", "tls/a@test.pem",
                            "--tls-key", "tls/a@test.key", "--tls-ca", save(scene, "ca", data), code=1).err, words)
+
+
+def in_utf16(text):
+    """Returns the text in both byte orders, with and without a byte order mark."""
+    return [(mark + text).encode(encoding) for mark in ("", "\ufeff") for encoding in ("utf-16-le", "utf-16-be")]
+
+
+@scenario
+def files_in_utf16_are_refused(scene):
+    advice = ":1: a NUL byte; the file is binary, or a part of it is in UTF-16; save it as plain text in UTF-8"
+    cookie = read(scene.make_cookie())
+
+    def check(config):
+        return scene.run("start", "--check", "--config", save(scene, "a.conf", config), code=None).err
+
+    start = "[node]\nname = a\nhostname = test\n[security]\n"
+    ours, ractors = start + "cookie_file = bad\n", start + f"cookie_file = {scene.cookie}\nractor_cookie_file = bad\n"
+    for data in in_utf16(ours):
+        contains(check(data), "a.conf" + advice)
+    for data in in_utf16(cookie) + in_utf16(cookie.strip()):
+        contains(scene.run("cookie", "check", save(scene, "bad", data), code=1).err, "bad" + advice)
+        for config in ours, ractors:
+            contains(check(config.encode()), "bad" + advice)
+    for data in in_utf16("\u043f\u0430\u0440\u043e\u043b\u044c" * 8)[2:]:  # no byte of these is NUL
+        save(scene, "bad", data)
+        contains(check(ractors.encode()), "bad is in UTF-16; save it as plain text in UTF-8")
+    for number, data in enumerate(in_utf16("127.0.0.1:1\r\n")):
+        scene.node(f"n{number}", "--connect", "file:" + save(scene, f"peers{number}", data)).logged(f"peers{number}" + advice)
+
+
+@scenario
+def a_weak_cookie_in_utf16_is_reported(scene):
+    """Its bytes stay the cookie, because the other nodes of its cluster use the same bytes."""
+    for number, data in enumerate(in_utf16("secret\r\n") + in_utf16("\u043f\u0430\u0440\u043e\u043b\u044c")[2:]):
+        node = scene.node(f"n{number}", "--weak-cookie", "--cookie-file", save(scene, f"cookie{number}", data))
+        node.logged("UTF-16 or invisible characters are part of the cookie")
+        node.stop()
 
 
 @scenario
