@@ -5,8 +5,8 @@
 
 #include "addons/gateway/codec/frame.h"
 #include "addons/gateway/codec/queue.h"
-#include "addons/gateway/http/deflate.h"
 #include "addons/gateway/http/hosts.h"
+#include "addons/gateway/http/http.h"
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/limits.h"
 #include "base/data/mem.h"

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* deflate.c - negotiates and implements WebSocket compression, using zlib.  See
- * deflate.h. */
+/* deflate.c - implements WebSocket compression, using zlib.  See deflate.h. */
 #include "addons/gateway/http/deflate.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <zlib.h>
 
 #include "addons/gateway/codec/frame.h"
-#include "addons/gateway/http/http.h"
 #include "addons/gateway/net/loop.h"
 
 #define DEFLATE_MIN   64   /* shorter messages are not worth compressing */
@@ -22,41 +19,6 @@ static const uint8_t tail[4] = {0x00, 0x00, 0xff, 0xff};
 struct gw_deflate {
     z_stream out, in;
 };
-
-/* ---- negotiation -------------------------------------------------------- */
-
-static bool parameter_is_fine(ht_bytes parameter)
-{
-    /* We can decompress with any window size, so the client may choose its own.
-     * For compression, we support only the largest window. */
-    static const char any[] = "client_max_window_bits=";
-
-    return gw_http_is(parameter, "server_no_context_takeover") ||
-           gw_http_is(parameter, "client_no_context_takeover") ||
-           gw_http_is(parameter, "client_max_window_bits") ||
-           gw_http_is(parameter, "server_max_window_bits=15") ||
-           (parameter.len >= sizeof(any) &&
-            strncasecmp(parameter.data, any, sizeof(any) - 1) == 0);
-}
-
-const char *gw_deflate_negotiate(const char *offers)
-{
-    char before = ',', end;
-    bool fine = false;
-    ht_bytes item;
-
-    do {
-        end = gw_http_item(&offers, ",;", &item);
-        fine = before == ',' ? gw_http_is(item, "permessage-deflate")
-                             : fine && parameter_is_fine(item);
-        if (fine && end != ';') {
-            return "permessage-deflate; server_no_context_takeover; "
-                   "client_no_context_takeover";
-        }
-        before = end;
-    } while (end != '\0');
-    return NULL;
-}
 
 /* ---- zlib streams -------------------------------------------------------- */
 

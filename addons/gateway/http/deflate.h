@@ -18,11 +18,6 @@ struct gw_deflate;
 struct gw_frame;
 struct gw_loop;
 
-/* Chooses one of the offers in a client's Sec-WebSocket-Extensions header.
- * Returns the value for the response header as a static string, or NULL if no
- * offer is acceptable. */
-const char *gw_deflate_negotiate(const char *offers);
-
 /* Returns the compressed version of `frame`, or `frame` itself if compression
  * does not make it smaller.  The compressed version is cached in `frame`, which
  * keeps ownership of it. */

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* upgrade.c - upgrades a connection from HTTP to WebSocket (RFC 6455, section
  * 4.2). */
-#include "addons/gateway/http/ws.h"
-
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "addons/gateway/client/client.h"
-#include "addons/gateway/http/deflate.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/http/http_api.h"
+#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
 
@@ -42,6 +41,39 @@ static bool choose_protocol(const struct gw_http *h, struct agreed *agreed)
         return gw_http_header(h, name) == NULL;
     }
     return true;
+}
+
+static bool parameter_is_fine(ht_bytes parameter)
+{
+    /* We can decompress with any window size, so the client may choose its own.
+     * For compression, we support only the largest window. */
+    static const char any[] = "client_max_window_bits=";
+
+    return gw_http_is(parameter, "server_no_context_takeover") ||
+           gw_http_is(parameter, "client_no_context_takeover") ||
+           gw_http_is(parameter, "client_max_window_bits") ||
+           gw_http_is(parameter, "server_max_window_bits=15") ||
+           (parameter.len >= sizeof(any) &&
+            strncasecmp(parameter.data, any, sizeof(any) - 1) == 0);
+}
+
+const char *gw_deflate_negotiate(const char *offers)
+{
+    char before = ',', end;
+    bool fine = false;
+    ht_bytes item;
+
+    do {
+        end = gw_http_item(&offers, ",;", &item);
+        fine = before == ',' ? gw_http_is(item, "permessage-deflate")
+                             : fine && parameter_is_fine(item);
+        if (fine && end != ';') {
+            return "permessage-deflate; server_no_context_takeover; "
+                   "client_no_context_takeover";
+        }
+        before = end;
+    } while (end != '\0');
+    return NULL;
 }
 
 static const char *choose_extension(const struct gw_http *h)
