@@ -4,7 +4,7 @@
 #ifndef GW_SCRIPT_H
 #define GW_SCRIPT_H
 
-#include "addons/gateway/http/pages.h"
+#include "addons/gateway/pages/pages.h"
 
 /* Serves the JavaScript client as /hardtack.js, unless the user supplies a page
  * with that name.  Call this once, before the gateway accepts clients.  May

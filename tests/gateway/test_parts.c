@@ -7,8 +7,8 @@
 #include "addons/gateway/codec/queue.h"
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/http.h"
-#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/limits.h"
+#include "addons/gateway/websocket/ws.h"
 #include "base/data/mem.h"
 #include "tests/lib/check.h"
 

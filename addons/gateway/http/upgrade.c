@@ -8,9 +8,9 @@
 #include "addons/gateway/client/client.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/http/http_api.h"
-#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
+#include "addons/gateway/websocket/ws.h"
 
 #define PROTOCOL_JSON "hardtack.json.v1"
 #define PROTOCOL_PB   "hardtack.pb.v1"

@@ -9,8 +9,8 @@
  *
  * Thread: each struct gw_loop holds the gateway's state for one scheduler
  * thread.  Call a function only on the thread whose gw_loop you pass to it. */
-#ifndef GW_HTTP_DEFLATE_H
-#define GW_HTTP_DEFLATE_H
+#ifndef GW_WEBSOCKET_DEFLATE_H
+#define GW_WEBSOCKET_DEFLATE_H
 
 #include <hardtack/base.h>
 
@@ -33,4 +33,4 @@ HT_MUSTUSE ht_err gw_inflate(struct gw_loop *loop,
                              size_t *ret_len);
 void gw_deflate_free(struct gw_deflate *deflate); /* does nothing for NULL */
 
-#endif /* GW_HTTP_DEFLATE_H */
+#endif /* GW_WEBSOCKET_DEFLATE_H */

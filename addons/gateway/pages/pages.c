@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pages.c - keeps web pages in memory, and loads them from a directory.  See
  * pages.h. */
-#include "addons/gateway/http/pages.h"
+#include "addons/gateway/pages/pages.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,12 +2,12 @@
 /* page_policy.h - chooses the Content-Security-Policy that is sent with a page.
  *
  * The functions keep no state, and any thread may call them. */
-#ifndef GW_HTTP_PAGE_POLICY_H
-#define GW_HTTP_PAGE_POLICY_H
+#ifndef GW_PAGES_PAGE_POLICY_H
+#define GW_PAGES_PAGE_POLICY_H
 
 #include <hardtack/gateway.h>
 
-#include "addons/gateway/http/pages.h"
+#include "addons/gateway/pages/pages.h"
 
 #define GW_PAGE_POLICY_BYTES_MAX 4096
 
@@ -23,4 +23,4 @@ bool gw_page_policy_covers_scripts(const char *policy);
  * themselves are not checked, because browsers keep adding new ones. */
 bool gw_page_policy_is_valid(const char *policy);
 
-#endif /* GW_HTTP_PAGE_POLICY_H */
+#endif /* GW_PAGES_PAGE_POLICY_H */

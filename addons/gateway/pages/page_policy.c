@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* page_policy.c - the gateway's built-in Content-Security-Policy values.  See
  * page_policy.h. */
-#include "addons/gateway/http/page_policy.h"
+#include "addons/gateway/pages/page_policy.h"
 
 #include <string.h>
 

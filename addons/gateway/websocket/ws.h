@@ -7,8 +7,8 @@
  * the UTF-8 of text, and the close codes.
  *
  * Thread: the scheduler thread that serves the connection. */
-#ifndef GW_HTTP_WS_H
-#define GW_HTTP_WS_H
+#ifndef GW_WEBSOCKET_WS_H
+#define GW_WEBSOCKET_WS_H
 
 #include "addons/gateway/codec/frame.h"
 #include "addons/gateway/net/conn.h"
@@ -51,4 +51,4 @@ extern const struct gw_protocol gw_ws_protocol;
 #define GW_WS_ACCEPT_BYTES 29
 bool gw_ws_accept(const char *key, char ret_accept[GW_WS_ACCEPT_BYTES]);
 
-#endif /* GW_HTTP_WS_H */
+#endif /* GW_WEBSOCKET_WS_H */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* deflate.c - implements WebSocket compression, using zlib.  See deflate.h. */
-#include "addons/gateway/http/deflate.h"
+#include "addons/gateway/websocket/deflate.h"
 
 #include <stdlib.h>
 #include <string.h>

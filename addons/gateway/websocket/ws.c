@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ws.c - parses WebSocket frames, reassembles messages, and performs the
  * closing handshake.  See ws.h. */
-#include "addons/gateway/http/ws.h"
+#include "addons/gateway/websocket/ws.h"
 
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -9,9 +9,9 @@
 
 #include "addons/gateway/client/client.h"
 #include "addons/gateway/codec/frame.h"
-#include "addons/gateway/http/deflate.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
+#include "addons/gateway/websocket/deflate.h"
 #include "base/text/utf8.h"
 
 /* Bits in the first byte of a frame.  The low four bits are the opcode. */

@@ -6,8 +6,8 @@
  *
  * Any thread may use the table.  It has a lock, and no other lock is taken
  * while that lock is held. */
-#ifndef GW_HTTP_PAGES_H
-#define GW_HTTP_PAGES_H
+#ifndef GW_PAGES_PAGES_H
+#define GW_PAGES_PAGES_H
 
 #include <hardtack/base.h>
 
@@ -74,4 +74,4 @@ struct gw_page *gw_pages_get(struct gw_pages *pages, const char *path);
 struct gw_page *gw_page_ref(struct gw_page *page); /* returns page */
 void gw_page_unref(struct gw_page *page);          /* does nothing for NULL */
 
-#endif /* GW_HTTP_PAGES_H */
+#endif /* GW_PAGES_PAGES_H */
