@@ -20,7 +20,7 @@
 
 /* ---- loading ------------------------------------------------------------ */
 
-struct hti_curl hti_curl;
+__attribute__((visibility("hidden"))) struct hti_curl hti_curl;
 static char load_failure[300];
 
 #define SYMBOL(name) {"curl_" #name, (void *)&hti_curl.name},

@@ -4,7 +4,8 @@
 
 Each library exports what its headers declare, and nothing else; the program
 exports those of all of them, for its plugins.  Programs that are not
-written in C can load the libraries while they run.
+written in C can load the libraries while they run.  No add-on has its own copy
+of the private functions that libhardtack shares.
 """
 import glob
 import os
@@ -38,6 +39,20 @@ def exported(path, table="-D"):
     return {line.split()[-1].split("@")[0] for line in out.splitlines() if line and " A " not in line and " ht__" not in line}
 
 
+def copies(build):
+    """Describes each shared private function that an add-on defines again, or that the program does not export to add-ons."""
+    def symbols(*args):
+        return subprocess.run(["nm", "--defined-only", *args], check=True, capture_output=True, text=True).stdout
+
+    def shared(path):
+        return {"hti_" + name for name in re.findall(r" T ht___(\w+)", symbols("-D", path))}
+
+    ours = shared(build + "/libhardtack.so") | {"hti_alloc"}
+    return ["hardtack does not share " + name for name in sorted(ours - shared(build + "/bin/hardtack"))] + \
+        ["%s has a copy of %s" % (os.path.basename(path), name) for path in sorted(glob.glob(build + "/libhardtack-*.so"))
+         for name in sorted(ours.intersection(symbols(path).split()))]
+
+
 def load(path):
     """As an interpreter does it, with many libraries loaded before."""
     code = "import ctypes, sys, ssl, sqlite3; ctypes.CDLL(sys.argv[1]).ht_version"
@@ -62,8 +77,9 @@ def main():
         wrong += difference(os.path.basename(path), exported(path), should)
         if "asan" not in build and "tsan" not in build:  # a sanitizer must be loaded first
             wrong += load(path)
-    program = {name for name in exported(build + "/bin/hardtack") if name.startswith("ht_")}
+    program = {name for name in exported(build + "/bin/hardtack") if name.startswith(("ht_", "hti_"))}
     wrong += difference("hardtack", program, set().union(*names.values()))
+    wrong += copies(build)
     print("\n".join(wrong) or "%d functions of %d libraries" % (len(program), len(names)))
     return bool(wrong)
 
