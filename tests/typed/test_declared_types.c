@@ -2,7 +2,6 @@
 /* test_declared_types.c - which descriptions get the types of
  * ht_service_declare_type().  tests/system/message_scenarios.py has the JSON.
  */
-#include <hardtack/layer.h>
 #include <hardtack/service.h>
 
 #include "tests/lib/check.h"
@@ -23,9 +22,7 @@ static Description describe(const char *name, ht_err wanted)
     Description types = HARDTACK__ADMIN__DESCRIPTION__INIT;
     const Type type = type_named(name);
 
-    CHECK_ERR(hti_admin_describe_message(memory, &type,
-                                         ht_layer_declared_types(), &types),
-              wanted);
+    CHECK_ERR(hti_admin_describe_message(memory, &type, &types), wanted);
     return types;
 }
 
