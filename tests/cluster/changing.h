@@ -119,7 +119,7 @@ static ht_err check_down(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-/* An empty cast starts a receiver, whose state is its struct receiver. */
+/* A receiver.  An empty cast tells it to monitor and greet each sender. */
 static const ht_behavior receiving = {.handle = check_item,
                                       .on_event = check_down};
 

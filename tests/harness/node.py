@@ -201,7 +201,7 @@ class Node:
         return f"127.0.0.1:{self.port}"
 
     def signal(self, number: int) -> None:
-        """Sends a signal.  After SIGSTOP, waits until all threads have stopped, or one could still answer the next request."""
+        """Sends a signal.  After SIGSTOP, waits until all threads have stopped, because a running one could answer the next request."""
         self.process.send_signal(number)
         if number == signal.SIGSTOP and self.process.returncode is None:
             until(f"{self.name} stands still",

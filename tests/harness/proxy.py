@@ -36,7 +36,7 @@ class Proxy:
         _shut(list(self.sockets))
 
     def hold(self, holds: bool) -> None:
-        """Pauses or resumes forwarding.  No data is lost during a pause, as when a cable is briefly unplugged."""
+        """Pauses forwarding if `holds` is true, and resumes it otherwise.  A pause delays data but loses none."""
         (self.is_open.clear if holds else self.is_open.set)()
 
     def _accept(self) -> None:

@@ -179,7 +179,10 @@ class Store:
         return result.json() if result.ok else None
 
     def leader(self, but: Collection[int] = ()) -> int:
-        """Waits for a leader outside `but`, and returns its index.  If several nodes claim to lead, the highest term wins."""
+        """Waits until a node claims to be the leader, and returns its index.  Ignores the nodes whose indexes are in `but`.
+
+        If several nodes make that claim, returns the one with the highest Raft term.
+        """
         def look() -> int | None:
             rows = [(s["term"], i) for i in self.running() if i not in but and (s := self.status(i)) and s["role"] == "leader"]
             return max(rows)[1] if rows else None

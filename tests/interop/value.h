@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* value.h - argument values of every type that ractor's derive macro knows: as
- * text (README.md, "Values"), in memory, and on the wire by hardtack/args.h.
- * Every text form is exact, so that a test can compare strings.
+/* value.h - converts argument values between text (README.md, "Values"), memory
+ * and the wire format of hardtack/args.h, for every type that ractor's derive
+ * macro supports.  The text is exact, so a test can compare values as strings.
  *
  * Thread: any; a value belongs to whoever made it.
  */

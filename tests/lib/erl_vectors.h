@@ -20,7 +20,7 @@
 #define C_REPLY     "00157201020304e209d8bd8a6fdf451c67281fcca68e66"
 #define E_ACK       "001161b4ae6978053f3042dd26b037a0851ba4"
 
-/* global */
+/* Erlang's `global` name server on e@h starts to synchronize; c@h replies. */
 #define E_INIT_CONNECT                                                         \
     "000000ad8344006804610658770365406800000037000000000e0e0e0e77007712676c6f" \
     "62616c5f6e616d655f736572766572680277092467656e5f636173746804770c696e6974" \
