@@ -369,7 +369,7 @@ TEST(test_terminate_may_send_and_is_heard_before_the_down)
     CHECK(ht_ref_equal(heir.from, p.ref));
 }
 
-TEST(test_stop_of_the_node_ends_all_and_refuses_more)
+TEST(test_stop_of_the_node_ends_all_actors_and_refuses_spawns)
 {
     static struct tracer p, q;
 
@@ -412,7 +412,7 @@ TEST(test_idle_means_nothing_queued_and_nothing_open)
     CHECK(hti_rt_is_idle(node));
 }
 
-TEST(test_a_busy_actor_is_found_on_either_side_of_the_last)
+TEST(test_the_idle_check_finds_a_busy_actor_in_any_slot)
 {
     static struct tracer p[3];
     static const size_t order[] = {1, 0, 2, 1, 1, 2, 0};

@@ -265,7 +265,7 @@ static char last_two_move(unsigned i)
     return "fpm"[i < MANY - 2 ? i % 2 : 2];
 }
 
-TEST(test_an_actor_behind_many_that_stay_is_stolen)
+TEST(test_an_actor_behind_many_immovable_actors_is_stolen)
 {
     queue_crowd(last_two_move);
     CHECK(hti_sched_steal(node, 1));

@@ -76,7 +76,7 @@ static void send_all(const char *words)
 
 /* ---- full mailboxes ----------------------------------------------------- */
 
-TEST(test_the_newest_is_dropped)
+TEST(test_the_newest_message_is_dropped)
 {
     spawn(&tracer_behavior, (ht_actor_spec){.mailbox_messages_max = 2,
                                             .when_full = HT_DROP_NEWEST});
@@ -153,7 +153,7 @@ TEST(test_a_refusal_is_told_but_not_to_the_next_actor)
     TRACER_CHECK(&actor, "e() ");
 }
 
-TEST(test_a_large_message_drops_several)
+TEST(test_a_large_message_displaces_several_small_messages)
 {
     spawn(&tracer_behavior,
           (ht_actor_spec){.mailbox_bytes_max = 4, .when_full = HT_DROP_OLDEST});
@@ -163,7 +163,7 @@ TEST(test_a_large_message_drops_several)
     TRACER_CHECK(&actor, "too-big() ");
 }
 
-TEST(test_the_oldest_is_dropped_during_a_wait)
+TEST(test_the_oldest_message_is_dropped_during_a_wait)
 {
     spawn(&tracer_behavior, (ht_actor_spec){.mailbox_messages_max = 3,
                                             .when_full = HT_DROP_OLDEST,

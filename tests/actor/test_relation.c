@@ -154,7 +154,7 @@ TEST(test_demonitor_with_the_down_on_its_way)
     TRACER_CHECK(&a, "");
 }
 
-TEST(test_a_monitor_of_the_dead_tells_at_once)
+TEST(test_a_monitor_of_a_dead_actor_fires_immediately)
 {
     ht_ref none = {0};
 
@@ -186,7 +186,7 @@ TEST(test_a_watcher_that_ends_is_forgotten)
     TRACER_CHECK(&a, "end(killed:killed) ");
 }
 
-TEST(test_an_abnormal_end_takes_the_linked_with_it)
+TEST(test_an_abnormal_exit_ends_linked_actors)
 {
     step(&a, link_to, &b.ref);
     CHECK_OK(a.err);
@@ -279,7 +279,7 @@ TEST(test_unlink_with_the_exit_on_its_way)
     CHECK(ht_is_alive(node, a.ref));
 }
 
-TEST(test_a_link_to_the_dead_is_an_exit)
+TEST(test_a_link_to_a_dead_actor_causes_an_exit)
 {
     CHECK_OK(ht_kill(node, b.ref));
     host_run(&host);

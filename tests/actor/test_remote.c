@@ -428,7 +428,7 @@ TEST(test_refs_of_peers_travel)
 
 /* ---- casts that a link refuses ------------------------------------------- */
 
-TEST(test_a_broadcast_is_partial_whatever_the_link_has_against_it)
+TEST(test_a_broadcast_is_partial_whichever_error_the_link_returns)
 {
     const ht_ref refs[] = {{PEER, 7}, a.ref};
     ht_dest to = {.refs = refs, .refs_count = 1, .all = true};

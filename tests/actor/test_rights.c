@@ -361,7 +361,7 @@ static bool was_shown(const struct hti_rights *to, uint64_t pid)
 }
 
 /* Such rules make the actor ask for each sender. */
-TEST(test_rules_of_others_change_nothing)
+TEST(test_method_rules_of_a_role_do_not_affect_other_senders)
 {
     static const ht_behavior behavior = {.handle = on_message};
     struct hti_rule rules[CROWD + 2] = {

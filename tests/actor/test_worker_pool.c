@@ -302,7 +302,7 @@ TEST(test_a_busy_worker_that_fails_stops_no_pool)
     EXPECT(0, "+2 2c 2d");
 }
 
-TEST(test_drain_finishes_all)
+TEST(test_a_drain_finishes_all_queued_calls)
 {
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     call_each("ab");

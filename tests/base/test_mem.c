@@ -58,7 +58,7 @@ TEST(test_four_large_blocks_are_kept_for_a_second)
     assert_int_equal(hti_large_spare_bytes(), 0);
 }
 
-TEST(test_spare_blocks_are_reused_if_they_fit_and_freed_otherwise)
+TEST(test_cached_blocks_are_reused_if_they_fit_and_freed_otherwise)
 {
     const struct {
         size_t asked, got, spare;
@@ -100,7 +100,7 @@ static size_t kept_after_burst(size_t size)
            20;
 }
 
-TEST(test_large_classes_share_their_extra_room)
+TEST(test_large_size_classes_share_their_extra_cache_space)
 {
     if (hti_has_memory_checker()) {
         skip(); /* It must see each block freed, so none is kept. */

@@ -16,7 +16,7 @@ TEST(test_numbers)
                         "18446744073709551615");
 }
 
-TEST(test_a_text_is_cut_to_its_room)
+TEST(test_a_text_is_truncated_to_fit_its_buffer)
 {
     char got[16], want[16];
 

@@ -212,7 +212,7 @@ TEST(test_the_last_descriptors_are_kept)
 }
 
 /* Asked to, the table gives up the lowest first, until nobody is left. */
-TEST(test_the_lowest_are_shed_first)
+TEST(test_the_lowest_ranked_connections_are_shed_first)
 {
     static const enum hti_rank ranks[] = {HTI_RANK_PROVED, HTI_RANK_HEARD,
                                           HTI_RANK_SILENT, HTI_RANK_HEARD};

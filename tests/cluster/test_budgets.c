@@ -194,7 +194,7 @@ TEST(test_only_a_sender_that_waits_after_its_whole_share_is_held_back)
     hti_budgets_fini(&budgets);
 }
 
-TEST(test_senders_that_will_wait_are_held_back_with_the_first)
+TEST(test_senders_that_will_wait_are_held_back_once_one_sender_waits)
 {
     const uint64_t max = UINT64_C(8) << 20;
     struct hti_frame frame = {.pair = 2, .len = 40000};

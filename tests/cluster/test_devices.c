@@ -90,7 +90,7 @@ static void fall_silent(void)
 
 /* ---- times -------------------------------------------------------------- */
 
-TEST(test_a_hub_is_thrifty_for_a_role_and_quick_for_others)
+TEST(test_a_hub_uses_a_slow_heartbeat_only_for_the_peers_of_a_role)
 {
     start((struct pipe_opts){.cookie = ROLE_COOKIE});
     set_role_times(thrifty);

@@ -63,7 +63,7 @@ TEST(test_a_call_that_times_out_leaves_no_monitor)
     HEARS_OP(&e, DEMONITOR);
 }
 
-TEST(test_a_cast_that_can_never_go_holds_up_no_other)
+TEST(test_a_cast_that_can_never_be_sent_holds_up_no_other_cast)
 {
     struct hti_configured_subprocess *subprocess;
     struct pipe_process *p;

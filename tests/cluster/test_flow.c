@@ -481,7 +481,7 @@ static unsigned cast_until_refused(void)
     return accepted;
 }
 
-TEST(test_a_stream_leaves_the_outbox_to_others)
+TEST(test_a_flood_of_casts_to_one_actor_does_not_fill_the_outbox)
 {
     unsigned accepted;
 

@@ -308,7 +308,7 @@ TEST(test_a_role_does_not_keep_a_learned_address_from_being_dialled)
     CHECK(has_member("b@test"));
 }
 
-TEST(test_a_role_cannot_make_a_node_dial_others)
+TEST(test_a_role_cannot_make_a_node_dial_other_nodes)
 {
     for (enum who who = MEMBER; who <= ROLE; who++) {
         struct pipe_node *b;

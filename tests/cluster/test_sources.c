@@ -95,7 +95,7 @@ static void mesh(bool encrypted, uint64_t latency_ms)
     pipe_free(w);
 }
 
-TEST(test_a_name_for_all)
+TEST(test_one_name_that_lists_all_nodes_gives_a_full_mesh)
 {
     mesh(true, 0);
     mesh(true, 7);

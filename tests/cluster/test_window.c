@@ -132,7 +132,7 @@ TEST(test_a_window_that_is_emptied_at_once_grows)
 }
 
 /* Such a line is thin, although some acknowledgements come together. */
-TEST(test_bursts_do_not_hide_a_thin_line)
+TEST(test_bursts_of_acknowledgements_do_not_hide_a_slow_link)
 {
     struct hti_window w = {0};
     uint64_t acked = 0;

@@ -114,7 +114,7 @@ static void expect_user(const char *token, const char *quoted_user)
     assert_non_null(strstr(answer, quoted_user));
 }
 
-TEST(test_a_token_is_opened_once_and_each_login_counts)
+TEST(test_a_reused_token_is_decrypted_once_but_each_login_is_counted)
 {
     for (int i = 0; i < 3; i++) {
         expect_user(ada, "\"ada\"");

@@ -223,7 +223,7 @@ TEST(test_a_plaintext_client_is_refused)
 
 /* Sent faster than it is read: what OpenSSL would not take goes out later, all
  * of it and once. */
-TEST(test_much_over_tls)
+TEST(test_a_backlog_over_tls_arrives_complete_and_once)
 {
     enum { MESSAGES = 300, BYTES = 20000 };
     static char text[BYTES], head[512];

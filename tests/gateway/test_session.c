@@ -212,7 +212,7 @@ TEST(test_again_and_again)
 }
 
 /* The gateway does not know yet that the first connection is dead. */
-TEST(test_resumed_while_the_first_still_stands)
+TEST(test_a_session_resumes_while_its_first_connection_is_still_open)
 {
     struct visitor v, first;
 
@@ -271,7 +271,7 @@ TEST(test_the_actor_stays_the_same)
     web_close(&v.web);
 }
 
-TEST(test_too_much_missed_is_not_resumed)
+TEST(test_a_session_that_missed_too_many_messages_is_not_resumed)
 {
     struct visitor v;
 
@@ -555,7 +555,7 @@ static void who_is_kept(const ht_gateway_config *config, const char *token)
     web_close(&v[6].web);
 }
 
-TEST(test_too_many_are_away)
+TEST(test_the_number_of_detached_sessions_is_limited)
 {
     char keys[] = "/tmp/hardtack-key-XXXXXX", *token = gate_token(keys);
     ht_gateway_config config = {.connections_max = 4, .token_key_file = keys};
@@ -570,7 +570,7 @@ TEST(test_too_many_are_away)
 
 /* Those who are away share a limit for what is kept.  Beyond it, somebody with
  * a token loses nothing. */
-TEST(test_too_much_is_kept_for_all)
+TEST(test_detached_sessions_share_a_limit_on_queued_bytes)
 {
     char keys[] = "/tmp/hardtack-key-XXXXXX", *token = gate_token(keys);
     ht_gateway_config config = {.resume_bytes_total_max = 16 * 1024,

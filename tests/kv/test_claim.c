@@ -68,7 +68,7 @@ TEST(test_the_order_of_the_rules)
     CHECK(hts_table_claim_yields(&serving, "a", &restored));
 }
 
-TEST(test_a_member_that_waits_for_a_third_holds_up_nobody)
+TEST(test_a_member_that_waits_for_a_third_member_holds_up_nobody)
 {
     const struct hts_table_claim newer = {
         .id = 2, .created_ms = 2, .yielded_to = 1, .rival = "b"};
@@ -82,7 +82,7 @@ TEST(test_a_member_that_waits_for_a_third_holds_up_nobody)
 
 /* Both have yielded to the store 3 on the node "c", which has gone.  Either of
  * them may be the first to notice. */
-TEST(test_a_third_store_does_not_change_the_order_of_two)
+TEST(test_a_third_store_does_not_change_the_order_of_two_stores)
 {
     for (unsigned i = 0; i < 4; i++) {
         struct hts_table_claim right = {

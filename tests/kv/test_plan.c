@@ -327,7 +327,7 @@ TEST(test_a_member_is_removed_only_by_a_majority_and_if_it_is_empty)
     CHECK_ROWS(rows);
 }
 
-TEST(test_the_leader_adds_members_and_finishes_the_store)
+TEST(test_the_leader_adds_members_and_completes_the_formation)
 {
     static const struct row rows[] = {
         {"b and c are empty",

@@ -69,7 +69,7 @@ static void fill(unsigned count)
     }
 }
 
-TEST(test_snapshot_restores_all)
+TEST(test_a_snapshot_restores_the_whole_state)
 {
     struct machine other;
     ht_bytes first, second;

@@ -231,7 +231,7 @@ static void check_page(const Hardtack__Admin__GroupsRequest *request,
     assert_string_equal(got, want);
 }
 
-TEST(test_a_page_of_groups_begins_behind_the_last)
+TEST(test_a_page_of_groups_begins_after_the_last_group_listed)
 {
     Hardtack__Admin__GroupsRequest request =
         HARDTACK__ADMIN__GROUPS_REQUEST__INIT;

@@ -181,7 +181,7 @@ TEST(test_tls_untrusted)
 }
 
 /* Cookie, certificates and plaintext on one port, each as its dialler says. */
-TEST(test_one_port_for_all)
+TEST(test_one_port_accepts_every_kind_of_encryption)
 {
     const ht_encryption ways[] = {HT_ENCRYPT_COOKIE, HT_ENCRYPT_TLS,
                                   HT_ENCRYPT_NONE};

@@ -29,7 +29,7 @@ TEST(test_a_cancel_just_before_the_deadline_is_a_timeout)
     expect_answers(model_mix(652), 2, 860);
 }
 
-TEST(test_few_siblings_do_not_decide_for_all)
+TEST(test_a_few_siblings_do_not_decide_for_all_siblings)
 {
     expect_answers(model_mix(364), 0, 5740);
 }

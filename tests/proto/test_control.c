@@ -163,7 +163,7 @@ TEST(test_a_spawn_of_a_whole_node_fits_the_budget)
     assert_int_equal(n, 100000);
 }
 
-TEST(test_a_tree_of_empty_elements_does_not)
+TEST(test_a_tree_of_empty_elements_exceeds_the_budget)
 {
     size_t n = 0;
 

@@ -178,12 +178,12 @@ static uint64_t second_snapshot(uint32_t after_bytes)
 }
 
 /* On this disk the default is 128 KiB, which is 8 commands. */
-TEST(test_the_default_grows_with_the_snapshot)
+TEST(test_the_default_snapshot_threshold_grows_with_the_state)
 {
     CHECK(second_snapshot(0) > 21);
 }
 
-TEST(test_a_setting_does_not_grow)
+TEST(test_a_configured_snapshot_threshold_does_not_grow_with_the_state)
 {
     CHECK(second_snapshot(128 * KIB) < 20);
 }

@@ -66,7 +66,7 @@ static void big_fini(struct big *big)
     hti_frame_free(big->frame);
 }
 
-TEST(test_pieces_become_the_message)
+TEST(test_fragments_are_reassembled_into_the_message)
 {
     static const size_t sizes[] = {1, 100, 4096, 65536, 400000, 1 << 21};
     static const size_t pieces[] = {SIZE_MAX, 65536, 4097, 999};
@@ -215,7 +215,7 @@ static void check_refused(
     side_fini(&b);
 }
 
-TEST(test_refused_pieces)
+TEST(test_invalid_fragments_are_refused)
 {
     check_refused(HT_EPROTO, "began a message inside one", 1, 60000, 10);
     check_refused(HT_EPROTO, "never began", 2, 0, 10);
@@ -226,7 +226,7 @@ TEST(test_refused_pieces)
 }
 
 /* Nobody needs one, and it costs its sender nothing. */
-TEST(test_empty_piece)
+TEST(test_an_empty_fragment_is_refused)
 {
     struct side a, b;
 
@@ -272,7 +272,7 @@ TEST(test_unfinished_bytes_are_bounded)
 }
 
 /* The third message gets no whole buffer until the first is finished. */
-TEST(test_more_may_be_announced_than_the_limit_has_room_for)
+TEST(test_announced_sizes_may_add_up_to_more_than_the_limit)
 {
     struct big big[3];
     struct side a, b;
@@ -311,7 +311,7 @@ TEST(test_fragment_of_a_fragment)
     side_fini(&b);
 }
 
-TEST(test_garbage_in_pieces)
+TEST(test_fragments_that_add_up_to_garbage_are_refused)
 {
     struct side a, b;
 

@@ -219,7 +219,7 @@ TEST(test_a_slow_reader_is_no_slow_call)
     ht_sim_free(sim);
 }
 
-TEST(test_no_stream_begins_while_much_is_unread)
+TEST(test_no_stream_begins_at_the_limit_of_unread_bytes)
 {
     ht_stream first, second;
 

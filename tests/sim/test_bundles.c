@@ -206,7 +206,7 @@ static ht_err cast_burst_and_drain(ht_actor *self, void *arg)
     return ht_drain(near, changing.receivers[1].ref);
 }
 
-TEST(test_the_thinnest_line_carries_the_longest_bundles_before_a_drain)
+TEST(test_the_slowest_link_carries_the_longest_bundles_before_a_drain)
 {
     begin(1, 2);
     set_rate(32);

@@ -602,7 +602,7 @@ static void run_seed(uint64_t seed)
 static uint64_t first = 1;
 static uint64_t count = 60;
 
-TEST(test_anything)
+TEST(test_a_member_survives_arbitrary_messages)
 {
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_seed(seed);

@@ -94,7 +94,7 @@ static void restart_members(ht_sim *sim)
     ht_sim_run(sim, REDIAL_MS);
 }
 
-TEST(test_the_store_waits_while_a_witness_knows_another)
+TEST(test_the_store_waits_while_a_witness_knows_another_store)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         ht_sim *sim = form_again(seed);

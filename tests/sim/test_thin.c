@@ -331,7 +331,7 @@ TEST(test_an_outage_is_no_overload)
 }
 
 /* Each burst fills the window, but the line is idle nearly all the time. */
-TEST(test_pauses_do_not_make_a_fast_line_thin)
+TEST(test_pauses_do_not_make_a_fast_link_count_as_slow)
 {
     begin_with(1, 1000000, 2);
     for (unsigned i = 0; i < 20; i++) {
@@ -419,7 +419,7 @@ TEST(test_a_fast_link_gets_its_window_soon_and_keeps_it)
 }
 
 /* Such a peer is a program that polls its node only twice a second. */
-TEST(test_a_peer_that_seldom_reads_is_no_thin_line)
+TEST(test_a_peer_that_seldom_reads_is_not_taken_for_a_slow_link)
 {
     begin_with(1, 1000000, 2);
     for (unsigned i = 0; i < 40; i++) {

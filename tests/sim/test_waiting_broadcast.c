@@ -176,7 +176,7 @@ TEST(test_a_broken_link_accepts_an_outbox_of_copies)
     }
 }
 
-TEST(test_slow_members_behind_a_resumed_link_get_all)
+TEST(test_slow_members_behind_a_resumed_link_get_every_cast)
 {
     for (uint32_t seed = 1; seed <= 3; seed++) {
         prepare(seed,

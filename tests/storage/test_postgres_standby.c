@@ -75,7 +75,7 @@ TEST(test_reads_leave_a_primary_that_has_become_read_only)
 
 /* The other type has read from the old primary, which takes writes again but no
  * new connections. */
-TEST(test_all_connections_follow_the_newest)
+TEST(test_all_connections_move_to_the_new_primary)
 {
     ht_entity_shard other = {OTHER_TYPE, 0, "epoch", 1};
     char socket_name[200];

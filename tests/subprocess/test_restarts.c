@@ -60,7 +60,7 @@ TEST(test_only_the_guilty_call_fails)
     SAW(&b, "HT_ENOPROC(SIGSEGV) down:failed(SIGSEGV) ");
 }
 
-TEST(test_a_process_inherits_enough_generations)
+TEST(test_a_reused_process_number_continues_pid_generations_unless_few_remain)
 {
     static const uint32_t last_and_next[][2] = {{7, 8}, {UINT32_MAX - 2, 0}};
 

@@ -78,7 +78,7 @@ TEST(test_texts_are_repaired)
     free(text);
 }
 
-TEST(test_promtool_takes_them)
+TEST(test_promtool_accepts_the_metrics)
 {
     char *argv[] = {(char *)"promtool", (char *)"check", (char *)"metrics",
                     NULL};

@@ -11,7 +11,7 @@ static double handled_rate(const char *name)
     return metric != NULL ? metric->rate : 0;
 }
 
-TEST(test_everybody_is_asked_once)
+TEST(test_every_node_is_asked_once)
 {
     a_round(1, 0);
     look_after(0);
