@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/text/utf8.h"
 #include "node/config/config.h"
 #include "node/os/text_file.h"
 
@@ -135,22 +136,30 @@ static bool has_utf16_mark(const char *text, size_t len)
 }
 
 /* Checks the cookies for a byte order mark or other invisible characters.  Sets
- * has_marks if the file's `len` bytes are not text, or if decoding them would
- * yield different cookies than the raw bytes did. */
+ * has_marks if the file's `len` bytes are in UTF-16 or rich text, or if
+ * decoding them would yield different cookies than the raw bytes did. */
 static ht_err find_marks(struct hti_cookies *cookies, size_t len)
 {
     struct hti_cookies plain = {0};
     char why[HTI_WHY_BYTES];
+    size_t plain_len = len;
     ht_err err = text_new(HTI_COOKIE_FILE_BYTES_MAX, &plain.text);
 
     if (err != HT_OK) {
         return err;
     }
     memcpy(plain.text, cookies->text, len);
-    cookies->has_marks = has_utf16_mark(plain.text, len) ||
-                         hti_text_decode(HTI_TEXT_PLAIN, plain.text, &len, "",
-                                         why, sizeof(why)) != HT_OK ||
-                         !split(&plain, len) || !same_cookies(cookies, &plain);
+    if (has_utf16_mark(cookies->text, len)) {
+        cookies->has_marks = true;
+    } else if (hti_text_decode(HTI_TEXT_PLAIN, plain.text, &plain_len, "", why,
+                               sizeof(why)) == HT_OK) {
+        cookies->has_marks =
+            !split(&plain, plain_len) || !same_cookies(cookies, &plain);
+    } else {
+        /* ASCII in UTF-16 is also valid UTF-8, unlike a cookie of random bytes,
+         * in which a NUL is no mistake. */
+        cookies->has_marks = hti_utf8_valid(cookies->text, len);
+    }
     hti_cookies_fini(&plain);
     return HT_OK;
 }

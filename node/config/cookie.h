@@ -20,8 +20,8 @@ struct hti_cookies {
     ht_bytes at[HTI_COOKIES_MAX];
     size_t count;
     char *text; /* the guarded buffer that `at` points into, or NULL */
-    /* Set if a file read as HTI_COOKIES_WEAK is not text, or has a byte order
-     * mark or another invisible character in a cookie. */
+    /* Set if a file read as HTI_COOKIES_WEAK is in UTF-16 or rich text, or has
+     * a byte order mark or another invisible character in a cookie. */
     bool has_marks;
 };
 

@@ -110,6 +110,13 @@ def a_weak_cookie_in_utf16_is_reported(scene):
 
 
 @scenario
+def a_weak_cookie_of_random_bytes_is_not_reported(scene):
+    """Such a cookie may contain a NUL, as UTF-16 does."""
+    cookie = save(scene, "cookie", bytes.fromhex("93e100ab5f7c80d4"))
+    equal(scene.run("start", "--check", "--strict", "--no-config", "--name", "a", "--weak-cookie", "--cookie-file", cookie).err, "")
+
+
+@scenario
 def a_store_under_a_literal_name_is_kept(scene):
     def start(directory):
         config = scene.write("a.conf", f"[kv]\ndirectory = {directory}\nbootstrap = yes\n")
