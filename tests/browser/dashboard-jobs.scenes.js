@@ -7,14 +7,14 @@ const { fitsEveryScreen } = require("./layout.js");
 const ODD = '<img src=x> "a" \\n é';
 const LONG = "a-queue-whose-name-is-much-too-long-".repeat(6);
 
-async function queues(scene) {
+async function queues(scene, ...options) {
   const front = await scene.node("front", "--gateway-port", "any", "--dashboard", "local");
   const page = await scene.page(front.url("/dashboard"));
   await page.click('nav a[href="#/jobs"]');
   await page.waitForSelector("#jobs .none");
 
   const back = await scene.node("back", "--connect", front.address(), "--load", `${scene.plugin("mail")}:host work`,
-    "--kv-directory", scene.path("kv"), "--kv-bootstrap");
+    "--kv-directory", scene.path("kv"), "--kv-bootstrap", ...options);
   const add = (queue, to, gate = "") => back.run("call", `hardtack.jobs/${queue}`, "Add", JSON.stringify({
     service: "Mailer", method: "Send", request: btoa(String.fromCharCode(10, to.length) + to + String.fromCharCode(18, gate.length) + gate) }));
   const shows = (wanted) => scene.until(`the rows ${wanted}`, async () => {
@@ -36,4 +36,7 @@ async function queues(scene) {
   await shows(`${unserved}\nmail|2|4|0|0|1|4|due`);
 }
 
-module.exports = { "dashboard: job queues": queues };
+module.exports = {
+  "dashboard: job queues": (scene) => queues(scene),
+  "dashboard: job queues in a subprocess": (scene) => queues(scene, "--isolate"),
+};

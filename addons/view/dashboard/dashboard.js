@@ -618,7 +618,7 @@ function showEntities(nodes) {
 function jobQueues(nodes) {
   const queues = new Map();
   for (const { name, labels, value } of nodes.flatMap((n) => n.metrics || [])) {
-    const label = name.startsWith("hardtack_jobs_") && !name.endsWith("_total") && value && /^queue="(.*)"$/s.exec(labels)?.[1];
+    const label = name.startsWith("hardtack_jobs_") && !name.endsWith("_total") && value && /^(?:subprocess="[^"]*",)?queue="(.*)"$/s.exec(labels)?.[1];
     if (!label) continue;
     const queue = label.replace(/\\(.)/gs, (_, letter) => (letter === "n" ? "\n" : letter));
     queues.set(queue, { ...queues.get(queue), [name.slice("hardtack_jobs_".length)]: value });
