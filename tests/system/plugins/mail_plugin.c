@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* mail_plugin - hosts job queues if its arguments contain "host", and serves
- * the queue "mail" of mail.proto if they contain "work". */
+ * the queue "mail" of mail.proto if they contain "work".  With "singleton", it
+ * also runs the singleton "clerk", which has the same service. */
 #include <hardtack/jobs.h>
+#include <hardtack/kv.h>
 #include <hardtack/plugin.h>
 #include <signal.h>
 #include <string.h>
@@ -14,11 +16,12 @@ static void mailer_send(Mail__Mailer_Service *service,
                         Mail__Sent_Closure reply,
                         void *call)
 {
+    const ht_job_info *job = ht_job_current(ht_current());
     Mail__Sent out = MAIL__SENT__INIT;
 
     (void)service;
     out.to = in->to;
-    out.attempt = ht_job_current(ht_current())->attempt;
+    out.attempt = job != NULL ? job->attempt : 0;
     out.process = (uint32_t)getpid();
     while (in->gate[0] != '\0' && access(in->gate, F_OK) != 0) {
         if (ht_sleep(ht_current(), 10) != HT_OK) {
@@ -43,6 +46,11 @@ static ht_err start(ht_node *node, const char *args)
     const ht_actor_spec worker = {.behavior = &behavior, .waits = true};
     ht_err err = strstr(args, "host") != NULL ? ht_jobs_host(node) : HT_OK;
 
+    if (err == HT_OK && strstr(args, "singleton") != NULL) {
+        err = ht_singleton_start(node, &(ht_actor_spec){.name = "clerk",
+                                                        .behavior = &behavior,
+                                                        .waits = true});
+    }
     return err == HT_OK && strstr(args, "work") != NULL
                ? ht_jobs_serve(node, "mail", &worker, 4)
                : err;
