@@ -6,8 +6,8 @@
 #define GW_CODEC_EMBED_H
 
 /* Embeds the file at `path`, and defines the symbols `name` and `name_end` to
- * mark the start and end of its contents.  C17 has no way to do this, so we use
- * the assembler's .incbin. */
+ * mark the start and end of its contents.  The compilers of Debian 12 lack
+ * #embed, so we use the assembler's .incbin. */
 #define GW_EMBED(name, path)                                                   \
     __asm__(".section .rodata\n"                                               \
             ".hidden " #name "\n"                                              \
