@@ -46,7 +46,6 @@ def pool_of(files):
 
 
 POOL = pool_of(compile_protos("-I" + HERE, f"-I{ROOT}/tests/system/plugins", "testing.proto", "tally.proto", "feed.proto"))
-FACTORY = message_factory.MessageFactory(POOL)
 
 
 def plugin(scene):
@@ -104,7 +103,7 @@ class Client:
     def method(self, name, shape="unary_unary"):
         """Returns the stub of a method, and the class of its request."""
         method = POOL.FindMethodByName(name if name.startswith(("tally.", "feed.")) else "grpc.testing." + name)
-        request, response = (FACTORY.GetPrototype(t) for t in (method.input_type, method.output_type))
+        request, response = (message_factory.GetMessageClass(t) for t in (method.input_type, method.output_type))
         return getattr(self.channel, shape)(f"/{method.containing_service.full_name}/{method.name}",
                                             request.SerializeToString, response.FromString), request
 

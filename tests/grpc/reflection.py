@@ -35,9 +35,8 @@ class Reflection:
         if not os.path.isdir(GRPC_PROTOS) or not os.path.isdir("/usr/include/google/protobuf"):
             raise Skipped("needs grpc-proto and libprotobuf-dev")
         self.own = pool_of(compile_protos("-I" + GRPC_PROTOS, *OWN.values()))
-        self.factory = message_factory.MessageFactory(self.own)
         package = "grpc.reflection." + version
-        self.request, response = (self.factory.GetPrototype(self.own.FindMessageTypeByName(f"{package}.ServerReflection{n}"))
+        self.request, response = (message_factory.GetMessageClass(self.own.FindMessageTypeByName(f"{package}.ServerReflection{n}"))
                                   for n in ("Request", "Response"))
         self.stub = Client(node).channel.stream_stream(f"/{package}.ServerReflection/ServerReflectionInfo",
                                                        self.request.SerializeToString, response.FromString)
@@ -65,9 +64,7 @@ def meaning(message, seen):
     seen.add(message.full_name)
 
     def of_field(f):
-        is_packed = f.GetOptions().packed if f.GetOptions().HasField("packed") else message.file.syntax == "proto3"
-        return (f.name, f.number, f.type, f.label, f.json_name, f.has_presence,
-                is_packed and f.label == f.LABEL_REPEATED and f.cpp_type < f.CPPTYPE_STRING,
+        return (f.name, f.number, f.type, f.is_repeated, f.is_required, f.json_name, f.has_presence, f.is_packed,
                 f.containing_oneof and sorted(other.number for other in f.containing_oneof.fields),
                 f.enum_type and (f.enum_type.full_name, f.enum_type.values[0].name,
                                  sorted((v.name, v.number) for v in f.enum_type.values)),

@@ -5,7 +5,6 @@ import asyncio
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 import sys
@@ -101,8 +100,8 @@ class Manual(Case):
         (self.work / name).write_text(text)
         return name
 
-    async def python(self, *args, python=sys.executable):
-        status, output = await run(python, *args, **self.options)
+    async def python(self, *args):
+        status, output = await run(sys.executable, *args, **self.options)
         self.assertEqual(status, 0, output)
         return output
 
@@ -190,25 +189,21 @@ class Manual(Case):
         self.assertIn("message Changed {", await self.python("-m", "hardtack", "proto", "fleet"))
         await self.end(fleet)
 
-    async def python_with_protobuf(self, *arguments):
-        """Generates classes, and returns an interpreter that can load them."""
-        # Debian's package python3-protobuf serves only Debian's interpreter, and cannot load what a newer protoc generates.
-        for python, protoc in ("/usr/bin/python3", "/usr/bin/protoc"), (sys.executable, "protoc"):
-            if os.path.exists(python) and shutil.which(protoc) and (await run(python, "-c", "import google.protobuf"))[0] == 0:
-                await run(protoc, "--python_out=.", *arguments, **self.options)
-                return python
-        self.skipTest("protobuf for Python is not installed")
+    async def generate_classes(self, *arguments):
+        if (await run(sys.executable, "-c", "import google.protobuf"))[0] != 0:
+            self.skipTest("protobuf for Python is not installed")
+        await run("protoc", "--python_out=.", *arguments, **self.options)
 
     async def test_protobufs_classes_cannot_pass_a_nul(self):
         (self.work / "notes.proto").write_text(NOTES)
-        python = await self.python_with_protobuf("notes.proto")
-        self.assertIn("whole", (await self.python("-c", NULS, python=python)).splitlines())
+        await self.generate_classes("notes.proto")
+        self.assertIn("whole", (await self.python("-c", NULS)).splitlines())
 
     async def test_a_post_may_have_a_name_although_its_request_has_one(self):
         (self.work / "notes.proto").write_text(NOTES)
-        python = await self.python_with_protobuf("notes.proto")
-        self.assertIn("planned", (await self.python("-c", NAMED_POST, python=python)).splitlines())
+        await self.generate_classes("notes.proto")
+        self.assertIn("planned", (await self.python("-c", NAMED_POST)).splitlines())
 
     async def test_protobufs_classes(self):
-        python = await self.python_with_protobuf(f"-I{ROOT}/examples/calculator", "calculator.proto")
-        self.assertEqual(await self.python(self.write("typed.py"), python=python), "3.0\n")
+        await self.generate_classes(f"-I{ROOT}/examples/calculator", "calculator.proto")
+        self.assertEqual(await self.python(self.write("typed.py")), "3.0\n")

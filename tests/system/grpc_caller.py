@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One call by grpcio, in the system's Python, which has Debian's packages."""
+"""One call by grpcio, in a process of its own."""
 import json
 import subprocess
+import sys
 
 from harness import LIMIT_S, Failed, Skipped
 
@@ -24,7 +25,7 @@ with grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]) as channel:
 def grpc_call(node, method, metadata):
     """Sends an empty message.  Returns the name of the status, followed by its message."""
     arguments = json.dumps([f"127.0.0.1:{node.gateway}", method, metadata, LIMIT_S // 2])
-    result = subprocess.run(["/usr/bin/python3", "-c", PROGRAM, arguments], capture_output=True, text=True, check=False)
+    result = subprocess.run([sys.executable, "-c", PROGRAM, arguments], capture_output=True, text=True, check=False)
     if result.returncode == 77:
         raise Skipped("no grpcio")
     if result.returncode != 0:

@@ -2,7 +2,6 @@
 """The JSON of typed services, against protobuf's own printer."""
 import glob
 import os
-import shutil
 import subprocess
 import sys
 
@@ -22,20 +21,17 @@ def run(scene, *command):
 
 
 def python_with_protobuf():
-    """The system's package serves only the system's Python, which need not be ours."""
-    for python in ("/usr/bin/python3", sys.executable):
-        if os.path.exists(python) and subprocess.run(
-                [python, "-c", "import google.protobuf"], capture_output=True, check=False).returncode == 0:
-            return python
-    raise Skipped("needs python3-protobuf")
+    """Returns our interpreter, or skips the test if it lacks protobuf."""
+    if subprocess.run([sys.executable, "-c", "import google.protobuf"], capture_output=True, check=False).returncode != 0:
+        raise Skipped("needs protobuf, which scripts/pytest installs")
+    return sys.executable
 
 
 def build_mirror(scene):
     if not os.path.exists("/usr/include/" + KNOWN[0]):
         raise Skipped("needs libprotobuf-dev, for protobuf's own .proto files")
     protoc = ["protoc", "-I" + SOURCES, "-I/usr/include", "sample.proto"]
-    # The system's Python cannot load what a newer protoc in the path generates.
-    run(scene, shutil.which("protoc", path="/usr/bin") or "protoc", *protoc[1:], "--python_out=.")
+    run(scene, *protoc, "--python_out=.")
     run(scene, *protoc, *KNOWN, "--c_out=.")
     run(scene, "cc", "-shared", "-fPIC", "-I.", "-I" + INCLUDE, "-I" + scene.build, "-o", "mirror.so",
         SOURCES + "/mirror.c", *glob.glob(scene.dir + "/**/*.c", recursive=True), "-lprotobuf-c")

@@ -57,7 +57,7 @@ class Gateway:
 def clear_replaced(into, other):
     """Clears the fields of `into` that Hardtack replaces as a whole, and that protobuf would merge."""
     for field, value in other.ListFields():
-        if field.message_type is None or field.label == field.LABEL_REPEATED or not into.HasField(field.name):
+        if field.message_type is None or field.is_repeated or not into.HasField(field.name):
             continue
         if field.message_type.file.name in SINGLE_VALUES:
             into.ClearField(field.name)
