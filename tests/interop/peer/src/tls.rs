@@ -4,6 +4,7 @@
 use crate::options::Options;
 use ractor_cluster::IncomingEncryptionMode;
 use std::sync::Arc;
+use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -12,18 +13,25 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 pub fn incoming(options: &Options) -> Option<IncomingEncryptionMode> {
     let (chain, key) = identity(options)?;
+    let provider = Arc::new(default_provider());
+    let builder = ServerConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()
+        .expect("no TLS version");
     let builder = match options.tls_mutual {
-        true => ServerConfig::builder().with_client_cert_verifier(
-            WebPkiClientVerifier::builder(Arc::new(roots(options))).build().expect("bad CA"),
+        true => builder.with_client_cert_verifier(
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots(options)), provider).build().expect("bad CA"),
         ),
-        false => ServerConfig::builder().with_no_client_auth(),
+        false => builder.with_no_client_auth(),
     };
     let config = builder.with_single_cert(chain, key).expect("certificate and key do not fit");
     Some(IncomingEncryptionMode::Tls(TlsAcceptor::from(Arc::new(config))))
 }
 
 pub fn connector(options: &Options) -> TlsConnector {
-    let builder = ClientConfig::builder().with_root_certificates(roots(options));
+    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("no TLS version")
+        .with_root_certificates(roots(options));
     let config = match identity(options) {
         Some((chain, key)) if options.tls_mutual => {
             builder.with_client_auth_cert(chain, key).expect("certificate and key do not fit")
