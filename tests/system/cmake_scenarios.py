@@ -45,7 +45,7 @@ def every_installed_target(scene):
     configure = ["cmake", "-S", SOURCES, "-DCMAKE_PREFIX_PATH=" + scene.path("moved here"), "-B", "build"]
     run(scene, *configure)
     run(scene, "cmake", "--build", "build", "-j2")
-    contains(run(scene, "ctest", "--output-on-failure", cwd=scene.path("build")), "0 tests failed out of 3")
+    contains(run(scene, "ctest", "--output-on-failure", cwd=scene.path("build")), "100% tests passed out of 3")
 
     os.chmod(scene.path("build/libplugin.so"), 0o700)
     equal("libhardtack" in run(scene, "readelf", "-d", "build/libplugin.so"), False, "the plugin links the library")

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Uses each target of an installed Hardtack; see cmake_scenarios.py.  The project
 # does not enable C, as many C++ projects do not.
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(targets CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(WANTED 0.3 CACHE STRING "the arguments of find_package")
 enable_testing()
