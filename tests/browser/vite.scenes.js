@@ -42,8 +42,9 @@ document.querySelector("p").textContent = [title, location.pathname, image.width
 
 const SVELTE_APP = {
   "package.json": APP["package.json"],
-  "vite.config.js": 'import { sveltekit } from "@sveltejs/kit/vite"; export default { plugins: [sveltekit()] };',
-  "svelte.config.js": 'import adapter from "@sveltejs/adapter-static"; export default { kit: { adapter: adapter({ precompress: true }) } };',
+  "vite.config.js": `import adapter from "@sveltejs/adapter-static";
+import { sveltekit } from "@sveltejs/kit/vite";
+export default { plugins: [sveltekit({ adapter: adapter({ precompress: true }) })] };`,
   "src/app.html": '<!doctype html><head><link rel="icon" href="data:,">%sveltekit.head%</head><body><div>%sveltekit.body%</div></body>',
   "src/routes/+layout.js": "export const prerender = true;",
   "src/routes/+page.svelte": '<h1>home</h1><a href="/about">onward</a>',

@@ -15,8 +15,7 @@ async function install(bench, source) {
   return project;
 }
 
-async function runHello(bench, project, node) {
-  bench.link(project, "ws");
+async function runHello(project, node) {
   fs.writeFileSync(`${project}/hello.mjs`, program("hello.mjs").replace("ws://localhost:8080", node.ws));
   assert.equal(await shell(project, process.execPath, "hello.mjs"), "{ value: 2.5 }\nHT_EARGS\n");
 }
@@ -27,7 +26,7 @@ export default {
     const [packed] = JSON.parse(await shell(ROOT, "npm", "pack", "--json", "--cache", bench.path("cache"), "--pack-destination", bench.dir));
     assert.ok(packed.files.length < 12, JSON.stringify(packed.files));
     const project = await install(bench, bench.path(packed.filename));
-    await runHello(bench, project, node);
+    await runHello(project, node);
 
     fs.rmSync(`${project}/node_modules/@bufbuild`, { recursive: true, force: true });
     bench.link(project, "@bufbuild");
@@ -35,20 +34,19 @@ export default {
     const typed = program("typed.ts").replace("ws://localhost:8080", node.ws);
     fs.writeFileSync(`${project}/typed.ts`, typed);
     fs.writeFileSync(`${project}/wrong.ts`, typed.replace("{ values:", "{ valves:").replace("changeCount", "change_count"));
-    fs.writeFileSync(`${project}/ws.d.ts`, 'declare module "ws";');
     fs.writeFileSync(`${project}/kinds.ts`, `
       import { connect, HardtackError } from "hardtack";
       import { stub } from "hardtack/protobuf";
       import { Device } from "./lab_pb.js";
       import { Primes } from "./primes_pb.js";
-      const ht = connect();
+      const ht = connect(undefined, { timeout: undefined });
       export const cast: Promise<void> = stub(ht, Device, "device/lamp").touch();
       for await (const prime of stub(ht, Primes, "primes").list({ below: 9 }, { window: 2 })) prime.value satisfies bigint;
       for await (const event of ht.subscribe("group:fleet")) event.gap satisfies boolean;
       ht.handle("Confirm", ({ price }) => ({ ok: price < 9 }));
       export const done = (error: HardtackError): boolean => error.maybeDone;`);
-    const { cause } = await failure(shell(project, `${MODULES}/.bin/tsc`, "--strict", "--skipDefaultLibCheck", "--target", "es2022", "--module", "nodenext",
-      "typed.ts", "wrong.ts", "kinds.ts", "ws.d.ts"));
+    const { cause } = await failure(shell(project, `${MODULES}/.bin/tsc`, "--strict", "--exactOptionalPropertyTypes", "--skipDefaultLibCheck",
+      "--module", "nodenext", "typed.ts", "wrong.ts", "kinds.ts"));
     assert.match(cause.stdout, /^wrong\.ts.*'valves'.*\nwrong\.ts.*'change_count'.*\n$/);
     assert.equal(await shell(project, process.execPath, "typed.js"), "on 1n\n");
   },
@@ -62,7 +60,7 @@ export default {
     await shell(repository, "git", "init", "--quiet");
     await shell(repository, "git", "add", ".");
     await shell(repository, "git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false", "commit", "--quiet", "-m", "test");
-    await runHello(bench, await install(bench, `git+file://${repository}`), await bench.gateway());
+    await runHello(await install(bench, `git+file://${repository}`), await bench.gateway());
   },
 
   async "package: the declarations and both manifests are current"(bench) {
