@@ -17,7 +17,7 @@ import (
 	"io"
 	"math/rand"
 	"os"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -107,9 +107,7 @@ func run(op string, endpoints []string, clients, connections, seconds, size int)
 		w := &worker{client: pool[i%connections], random: rand.New(rand.NewSource(int64(i))),
 			value: strings.Repeat("v", size)}
 		workers[i] = w
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
+		wait.Go(func() {
 			for start := time.Now(); start.Before(end); {
 				must(w.once(op), op)
 				now := time.Now()
@@ -118,14 +116,14 @@ func run(op string, endpoints []string, clients, connections, seconds, size int)
 				}
 				start = now
 			}
-		}()
+		})
 	}
 	wait.Wait()
 	var all []time.Duration
 	for _, w := range workers {
 		all = append(all, w.samples...)
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
+	slices.Sort(all)
 	micro := func(p float64) float64 { return float64(all[int(p*float64(len(all)-1))]) / 1e3 }
 	fmt.Printf("ops=%d ops_s=%.0f p50_us=%.0f p99_us=%.0f\n", len(all),
 		float64(len(all))/time.Since(begin).Seconds(), micro(0.5), micro(0.99))
@@ -137,10 +135,8 @@ func fill(endpoints []string, keys, size int) {
 	var next atomic.Int64
 	var wait sync.WaitGroup
 	began := time.Now()
-	for i := 0; i < 64; i++ {
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
+	for range 64 {
+		wait.Go(func() {
 			/* 100 keys a transaction: the most that fits is 128. */
 			for n := int(next.Add(100)) - 100; n < keys; n = int(next.Add(100)) - 100 {
 				var ops []clientv3.Op
@@ -150,7 +146,7 @@ func fill(endpoints []string, keys, size int) {
 				_, err := client.Txn(context.Background()).Then(ops...).Commit()
 				must(err, "txn")
 			}
-		}()
+		})
 	}
 	wait.Wait()
 	fmt.Printf("keys=%d s=%.2f\n", keys, time.Since(began).Seconds())
@@ -163,10 +159,8 @@ func gap(endpoints []string, seconds int) {
 	end := time.Now().Add(time.Duration(seconds) * time.Second)
 	last.Store(time.Now().UnixNano())
 	var wait sync.WaitGroup
-	for i := 0; i < 16; i++ {
-		wait.Add(1)
-		go func(i int) {
-			defer wait.Done()
+	for i := range 16 {
+		wait.Go(func() {
 			for time.Now().Before(end) {
 				ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 				_, err := client.Put(ctx, key(i), "v")
@@ -183,7 +177,7 @@ func gap(endpoints []string, seconds int) {
 				last.Store(now)
 				lock.Unlock()
 			}
-		}(i)
+		})
 	}
 	wait.Wait()
 	fmt.Printf("acknowledged=%d gap_ms=%.0f\n", acknowledged.Load(), float64(longest.Load())/1e6)

@@ -25,9 +25,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,10 +79,8 @@ func (o *operation) check() error {
 	if o.Outcome == "ok" && o.Return < o.Call {
 		return fmt.Errorf("it returned (%d) before it was called (%d)", o.Return, o.Call)
 	}
-	for _, key := range o.allKeys() {
-		if key == "" {
-			return fmt.Errorf("it has no key")
-		}
+	if slices.Contains(o.allKeys(), "") {
+		return fmt.Errorf("it has no key")
 	}
 	if len(o.allKeys()) == 0 {
 		return fmt.Errorf("it has no key")
@@ -121,9 +120,7 @@ type state map[string]string
 
 func (s state) with(keys []string, value *string) state {
 	next := make(state, len(s)+1)
-	for k, v := range s {
-		next[k] = v
-	}
+	maps.Copy(next, s)
 	for _, k := range keys {
 		if value == nil {
 			delete(next, k)
@@ -139,26 +136,17 @@ func (s state) String() string {
 	for k, v := range s {
 		parts = append(parts, k+"="+v)
 	}
-	sort.Strings(parts)
+	slices.Sort(parts)
 	return "{" + strings.Join(parts, " ") + "}"
 }
 
-func equal(a, b interface{}) bool {
-	left, right := a.(state), b.(state)
-	if len(left) != len(right) {
-		return false
-	}
-	for k, v := range left {
-		if other, there := right[k]; !there || other != v {
-			return false
-		}
-	}
-	return true
+func equal(a, b any) bool {
+	return maps.Equal(a.(state), b.(state))
 }
 
 // step says whether an operation can have given its answer in this state, and
 // what state it leaves.
-func step(before, input, _ interface{}) (bool, interface{}) {
+func step(before, input, _ any) (bool, any) {
 	s, op := before.(state), input.(*operation)
 	value, there := s[op.Key]
 	known := op.Outcome == "ok"
@@ -181,7 +169,7 @@ func step(before, input, _ interface{}) (bool, interface{}) {
 	}
 }
 
-func describe(input, _ interface{}) string {
+func describe(input, _ any) string {
 	op := input.(*operation)
 	text := op.Op + " " + strings.Join(op.allKeys(), ",")
 	switch op.Op {
@@ -246,11 +234,11 @@ func partition(history []porcupine.Operation) [][]porcupine.Operation {
 
 var model = porcupine.Model{
 	Partition:         partition,
-	Init:              func() interface{} { return state{} },
+	Init:              func() any { return state{} },
 	Step:              step,
 	Equal:             equal,
 	DescribeOperation: describe,
-	DescribeState:     func(s interface{}) string { return s.(state).String() },
+	DescribeState:     func(s any) string { return s.(state).String() },
 }
 
 // seenBy gives, for each value that a key had, when it was first known to be
