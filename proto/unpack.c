@@ -2,6 +2,9 @@
 /* unpack.c - validates, joins and decodes a message (unpack.h). */
 #include "proto/unpack.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "proto/join.h"
 #include "proto/member.h"
 #include "proto/validate.h"
@@ -25,13 +28,45 @@ join_field(const void *arg, const void *type, uint32_t number)
         .is_repeated = field->label == PROTOBUF_C_LABEL_REPEATED};
 }
 
+static void *alloc_zeroed(void *arg, size_t size)
+{
+    ProtobufCAllocator *inner = arg;
+    void *block = inner != NULL ? inner->alloc(inner->allocator_data, size)
+                                : malloc(size);
+
+    return block != NULL ? memset(block, 0, size) : NULL;
+}
+
+static void free_zeroed(void *arg, void *block)
+{
+    ProtobufCAllocator *inner = arg;
+
+    if (inner != NULL) {
+        inner->free(inner->allocator_data, block);
+    } else {
+        free(block);
+    }
+}
+
+ProtobufCMessage *hti_pb_unpack_zeroed(const ProtobufCMessageDescriptor *type,
+                                       ProtobufCAllocator *allocator,
+                                       size_t len,
+                                       const uint8_t *data)
+{
+    ProtobufCAllocator zeroing = {alloc_zeroed, free_zeroed, allocator};
+
+    /* protobuf-c itself clears a message whose type was built at run time. */
+    return protobuf_c_message_unpack(
+        type, type->message_init != NULL ? &zeroing : allocator, len, data);
+}
+
 static ht_err unpack(const ProtobufCMessageDescriptor *type,
                      ht_bytes bytes,
                      ProtobufCAllocator *allocator,
                      ProtobufCMessage **ret_message)
 {
     ProtobufCMessage *message =
-        protobuf_c_message_unpack(type, allocator, bytes.len, bytes.data);
+        hti_pb_unpack_zeroed(type, allocator, bytes.len, bytes.data);
 
     if (message == NULL) {
         return HT_EARGS;

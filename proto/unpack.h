@@ -8,7 +8,7 @@
  * earlier occurrences, keeps only the last occurrence of a oneof member, and
  * rejects a type that has an unset oneof.
  *
- * hti_pb_unpack() may be called from any thread. */
+ * These functions may be called from any thread. */
 #ifndef HTI_PROTO_UNPACK_H
 #define HTI_PROTO_UNPACK_H
 
@@ -24,5 +24,14 @@ HT_MUSTUSE ht_err hti_pb_unpack(const ProtobufCMessageDescriptor *type,
                                 ht_bytes bytes,
                                 ProtobufCAllocator *allocator,
                                 ProtobufCMessage **ret_message);
+
+/* Like protobuf_c_message_unpack(), but safe for a type that the application
+ * has compiled.  The init function that protobuf-c 1.4 generates clears only
+ * the first member of a oneof under GCC 15 and later, and protobuf-c then frees
+ * the rest as a pointer.  We therefore give it only zeroed memory. */
+ProtobufCMessage *hti_pb_unpack_zeroed(const ProtobufCMessageDescriptor *type,
+                                       ProtobufCAllocator *allocator,
+                                       size_t len,
+                                       const uint8_t *data);
 
 #endif /* HTI_PROTO_UNPACK_H */

@@ -349,7 +349,13 @@ HTI_CODEC_INLINE const uint8_t *read_field(struct decoder *decoder,
         if (*quantifier != 0) {
             return NULL;
         }
-        *quantifier = hti_field_is_in_oneof(field) ? field->id : 1;
+        *quantifier = 1;
+        if (hti_field_is_in_oneof(field)) {
+            /* The init function may have cleared only the oneof's first member
+             * (proto/unpack.h), and this one is freed if we fail. */
+            memset(hti_field_member(message, field), 0, hti_field_size(field));
+            *quantifier = field->id;
+        }
     }
     HTI_RETURN_BY_TYPE(field->type, read_single_as, decoder, field, key, from,
                        end, hti_field_member(message, field));
