@@ -112,6 +112,12 @@ def must(*command: str | Path, stdin: bytes = b"", cwd: Path | None = None) -> R
     return result
 
 
+def whole_unions(compiler: str) -> list[str]:
+    """Returns the option that protobuf-c's unpack functions need with GCC 15 and later, or nothing for another compiler."""
+    option = "-fzero-init-padding-bits=unions"
+    return [option] if run(compiler, option, "-fsyntax-only", "-xc", os.devnull).ok else []
+
+
 def until(what: str, attempt: Callable[[], T | None], limit: float = 2 * LIMIT_S, pause: float = 0.02) -> T:
     """Polls attempt() until it returns a true value, and returns that value.  Raises TimedOut after `limit` seconds."""
     deadline = time.monotonic() + limit
