@@ -28,7 +28,9 @@ async function queues(scene, ...options) {
   const unserved = `${ODD}|1|0|0|0|0|0|due\n${LONG}|1|0|0|0|0|0|due`;
   await shows(`${unserved}\nmail|2|4|1|0|1|4|due`);
   assert.match(back.run("jobs"), /^mail +2 +4 +1 +0 +1 +4 /m);
-  assert.deepStrictEqual(await page.$$eval("#jobs td.bad", (all) => all.map((cell) => cell.dataset.column).sort()), ["failed", "workers", "workers"]);
+  // A queue's row can appear before the queue has noticed that it has no worker.
+  await scene.until("the problems are marked", async () =>
+    (await page.$$eval("#jobs td.bad", (all) => all.map((cell) => cell.dataset.column).sort())).join() === "failed,workers,workers");
   assert.strictEqual(await page.locator("main img").count(), 0);
   await fitsEveryScreen(scene, page, "jobs");
 
