@@ -12,7 +12,7 @@ from support import BUILD, CLI, COOKIE, PATIENCE, ROOT, Case, _drive, address, f
 OWN = {"cookie_file": COOKIE, "threads": 1, "spin": 0}
 
 
-class SoldOut(hardtack.Refused):
+class OutOfRum(hardtack.Refused):
     pass
 
 
@@ -35,7 +35,7 @@ class Stock(hardtack.Entity, shards=4):
             await self.node.entity(Stock, "other").fail("own")
         if how == "slow":
             await asyncio.Event().wait()
-        kinds = {"own": SoldOut, "bare": hardtack.Refused, "plain": Plain, "bug": KeyError}
+        kinds = {"own": OutOfRum, "bare": hardtack.Refused, "plain": Plain, "bug": KeyError}
         raise kinds[how]("no rum")
 
 
@@ -126,14 +126,14 @@ class Refusals(Case):
                 await node.entity(Stock, how, timeout=timeout).fail(how)
             return caught.exception
 
-        for how, cls in ("own", SoldOut), ("through", SoldOut), ("bare", hardtack.Refused), ("plain", Plain):
+        for how, cls in ("own", OutOfRum), ("through", OutOfRum), ("bare", hardtack.Refused), ("plain", Plain):
             error = await error_of(how)
             self.assertEqual((type(error), str(error)), (cls, "no rum"))
         self.assertIs(type(await error_of("bug")), hardtack.Failed)
         self.assertNotIsInstance(await error_of("slow", 0.05), hardtack.Refused)
         with mock.patch.dict(hardtack.errors._by_name, clear=True):  # This is a caller that lacks the classes.
             error = await error_of("own")
-            self.assertEqual((type(error), str(error)), (hardtack.Refused, "SoldOut: no rum"))
+            self.assertEqual((type(error), str(error)), (hardtack.Refused, "OutOfRum: no rum"))
             self.assertIs(type(await error_of("plain")), hardtack.Failed)
 
 
