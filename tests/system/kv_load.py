@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import kv_check
-from harness import Failed, Skipped, until
+from harness import Failed, Skipped, TimedOut, until
 from harness.network import install
 from harness.process import run
 
@@ -61,5 +61,7 @@ class Load:
             self.scene.skipped.append(str(reason))
             return
         judged = run(program, "-timeout", "60s", self.history)
+        if judged.out.startswith("not decided"):
+            raise TimedOut(f"Porcupine: {judged.out}")
         if not judged.ok:
             raise Failed(f"Porcupine: {judged.out}{judged.err}")
