@@ -212,6 +212,115 @@ TEST(test_overlapping_periodic_work_is_finished)
     assert_int_equal(finished, begun);
 }
 
+/* ---- the stash ---------------------------------------------------------- */
+
+enum { READY_MS = CLOSES_MS + 2000, STASHED = 30 };
+
+static uint64_t ready_ms;
+
+/* Stashes its casts until ready_ms.  Only a periodic timer notices that time.
+ */
+static ht_err stash_until_ready(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    if (ht_sim_now_ms(sim) < ready_ms) {
+        return ht_stash(self, msg, call);
+    }
+    finished++;
+    return HT_OK;
+}
+
+static ht_err unstash_if_ready(ht_actor *self, const ht_event *event)
+{
+    (void)event;
+    if (ht_sim_now_ms(sim) >= ready_ms) {
+        ht_unstash(self);
+    }
+    return HT_OK;
+}
+
+static void spawn_stasher(ht_err (*init)(ht_actor *self, void *arg), bool link)
+{
+    static ht_behavior behavior = {.handle = stash_until_ready,
+                                   .on_event = unstash_if_ready};
+    ht_ref ref;
+
+    behavior.init = init;
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &behavior, .link = link}, &ref));
+    for (unsigned i = 0; i < STASHED; i++) {
+        CHECK_OK(ht_cast(node, ref, "Save", NULL, 0));
+    }
+}
+
+TEST(test_stashed_casts_are_finished_after_the_node_has_closed)
+{
+    ready_ms = ht_sim_now_ms(sim) + READY_MS;
+    spawn_stasher(tick_often, false);
+    assert_in_range(drain_ms(node, 0), READY_MS, READY_MS + 2000);
+    assert_int_equal(finished, STASHED);
+}
+
+static ht_err start_linked_stasher(ht_actor *self, void *arg)
+{
+    (void)self, (void)arg;
+    spawn_stasher(tick_often, true);
+    return HT_OK;
+}
+
+TEST(test_a_singleton_stays_for_the_stash_of_its_worker)
+{
+    static const ht_behavior front = {.init = start_linked_stasher};
+
+    ready_ms = ht_sim_now_ms(sim) + READY_MS + 3000;
+    CHECK_OK(ht_singleton_start(
+        node, &(ht_actor_spec){.name = "front", .behavior = &front}));
+    ht_sim_run(sim, 3000);
+    CHECK(drain_ms(node, 0) >= READY_MS);
+    assert_int_equal(finished, STASHED);
+}
+
+TEST(test_casts_that_stay_stashed_fail_the_drain)
+{
+    ready_ms = UINT64_MAX;
+    spawn_stasher(tick_often, false);
+    CHECK_ERR(ht_node_drain(node, 0), HT_ETIMEDOUT);
+}
+
+static ht_err go_to_background(ht_actor *self, void *arg)
+{
+    (void)arg;
+    ht_set_background(self, true);
+    return HT_OK;
+}
+
+TEST(test_the_stash_of_a_background_actor_adds_no_wait)
+{
+    ready_ms = UINT64_MAX;
+    spawn_stasher(go_to_background, false);
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+}
+
+static ht_err send_delayed_cast(ht_actor *self, void *arg)
+{
+    ht_msg *msg;
+
+    (void)arg;
+    CHECK_OK(ht_msg_new("Tick", NULL, 0, &msg));
+    return ht_send_after(self, 1, ht_self(self), &msg, NULL);
+}
+
+TEST(test_stashed_casts_of_timers_and_of_the_library_add_no_wait)
+{
+    static const ht_behavior stashing = {.init = send_delayed_cast,
+                                         .handle = ht_stash};
+
+    CHECK_OK(ht_cast(node, spawn(&stashing), HT_GLOBAL_HELD, NULL, 0));
+    ht_sim_run(sim, 100);
+    CHECK(drain_ms(node, 0) < QUICK_MS);
+}
+
+/* ---- calls without a caller --------------------------------------------- */
+
 static void abandon_call(ht_ref to, const char *method)
 {
     ht_probe *caller = ht_probe_new(sim, 0, NULL);
