@@ -11,9 +11,21 @@
 #include "actor/mailbox/control.h"
 #include "actor/run/peer_cleanup.h"
 #include "actor/run/work.h"
+#include "actor/send/put.h"
 #include "actor/state/slot.h"
 #include "actor/supervise/retire.h"
 #include "subprocess/inside/state.h"
+
+/* Returns the actor's entry in `elders`, or NULL if it was spawned after the
+ * upgrade began. */
+static const struct hti_elder *elder_of(const struct hti_uplink *uplink,
+                                        const ht_actor *a)
+{
+    return a->index < uplink->elders_count &&
+                   uplink->elders[a->index].pid == a->pid
+               ? &uplink->elders[a->index]
+               : NULL;
+}
 
 /* Returns whether the actor is a *poller*: it has been in its init or in one
  * timer callback since before the upgrade, and keeps making blocking calls
@@ -24,10 +36,8 @@
  * for a singleton's HT_GLOBAL_HELD. */
 static bool is_poller(const struct hti_uplink *uplink, const ht_actor *a)
 {
-    const struct hti_elder *elder =
-        a->index < uplink->elders_count ? &uplink->elders[a->index] : NULL;
-    bool is_elder =
-        elder != NULL && elder->pid == a->pid && elder->handled == a->handled;
+    const struct hti_elder *elder = elder_of(uplink, a);
+    bool is_elder = elder != NULL && elder->handled == a->handled;
 
     if (!hti_wait_is_own(a) ||
         (hti_slot_work(a) & HTI_WORK_ANY) != HTI_WORK_MESSAGES ||
@@ -65,6 +75,16 @@ has_work(struct hti_uplink *uplink, const ht_actor *a, unsigned kinds)
     return (work != 0 || (a->busy && a->pid != 0)) && !is_poller(uplink, a);
 }
 
+/* Like has_work(), but false for an entity, since entities move by themselves.
+ */
+static bool
+holds_up_pause(struct hti_uplink *uplink, const ht_actor *a, unsigned kinds)
+{
+    return has_work(uplink, a, kinds) &&
+           ((a->drain_marks & HTI_DRAIN_LAST) == 0 ||
+            hti_directory_is_global(uplink->node->directory, a->pid));
+}
+
 /* Without the memory for this, no actor counts as a poller. */
 static void note_elders(struct hti_uplink *uplink)
 {
@@ -79,7 +99,10 @@ static void note_elders(struct hti_uplink *uplink)
     for (uint32_t i = 1; i < uplink->elders_count; i++) {
         const ht_actor *a = hti_slot_at(uplink->node, i);
 
-        uplink->elders[i] = (struct hti_elder){a->pid, a->handled, 0};
+        uplink->elders[i] =
+            (struct hti_elder){.pid = a->pid,
+                               .handled = a->handled,
+                               .backlog = HTI_LOAD_MESSAGES(a->load)};
     }
     for (uint64_t table = 0; table <= UINT8_MAX; table++) {
         const struct hti_flight *f;
@@ -98,7 +121,7 @@ static void note_elders(struct hti_uplink *uplink)
 }
 
 /* Work may move to a slot that we have passed, so we make two passes, and no
- * actor may handle anything in between.  Entities move by themselves. */
+ * actor may handle anything in between. */
 bool hti_uplink_only_polls(struct hti_uplink *uplink,
                            unsigned kinds,
                            unsigned flags)
@@ -110,13 +133,12 @@ bool hti_uplink_only_polls(struct hti_uplink *uplink,
 
     if (begins && !uplink->is_beginning) {
         note_elders(uplink);
+        uplink->has_new_elders = true;
     }
     uplink->is_beginning = begins;
     for (size_t pass = 0; pass < 2; pass++) {
         for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
-            if (has_work(uplink, a, kinds) &&
-                ((a->drain_marks & HTI_DRAIN_LAST) == 0 ||
-                 hti_directory_is_global(node->directory, a->pid))) {
+            if (holds_up_pause(uplink, a, kinds)) {
                 return false;
             }
             sums[pass] += a->pid + a->handled;
@@ -215,16 +237,87 @@ void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
     }
 }
 
+static bool is_mover_with_calls(struct hti_uplink *uplink, const ht_actor *a)
+{
+    return a->answers_open != 0 &&
+           (hti_slot_work(a) & (HTI_WORK_CALLS | HTI_WORK_ABANDONED)) != 0 &&
+           is_mover(a) && !is_carried(&uplink->carriage, a->pid);
+}
+
 bool hti_uplink_movers_owe_replies(struct hti_uplink *uplink)
 {
     const ht_actor *a;
 
     for (uint32_t i = 1; (a = hti_slot_at(uplink->node, i)) != NULL; i++) {
-        if (a->answers_open != 0 &&
-            (hti_slot_work(a) & (HTI_WORK_CALLS | HTI_WORK_ABANDONED)) != 0 &&
-            is_mover(a) && !is_carried(&uplink->carriage, a->pid)) {
+        if (is_mover_with_calls(uplink, a)) {
             return true;
         }
     }
     return false;
+}
+
+/* ---- long jobs ---------------------------------------------------------- */
+
+/* Marks the actor's follow-ups as early, and a mover's open calls too.  The
+ * actor counts as having early work until it has got round to the sweep. */
+static void mark_early_work(struct hti_uplink *uplink, const ht_actor *a)
+{
+    hti_actor_mark(a->node, a->pid, HTI_DRAIN_EARLY);
+    hti_answer_sweep(a, is_mover_with_calls(uplink, a)
+                            ? HTI_SWEEP_NOTE_ALL
+                            : HTI_SWEEP_NOTE_FOLLOWUPS);
+}
+
+/* Returns whether a busy actor has a *long job*, which a steady supply of short
+ * ones cannot explain.  Either it is still doing work that it had when the
+ * upgrade began, or it has been busy throughout this pause without getting a
+ * message from anyone else. */
+static bool has_long_job(const struct hti_uplink *uplink, const ht_actor *a)
+{
+    const struct hti_elder *elder = elder_of(uplink, a);
+
+    return (elder != NULL && a->handled <= elder->handled + elder->backlog) ||
+           (a->drain_marks & HTI_DRAIN_EARLY) != 0 ||
+           (a->control & HTI_CONTROL_UNFED) != 0;
+}
+
+/* Hardtack's own actors get their work in letters rather than in messages, so
+ * we cannot tell whether they are fed. */
+bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
+                                unsigned kinds,
+                                unsigned flags)
+{
+    uint64_t now_ms = ht_now_ms(uplink->node);
+    bool is_awaited = (flags & HTI_STOP_PAUSES) != 0;
+    bool was_paused = uplink->is_paused;
+    bool looks = now_ms >= uplink->next_look_ms, has = false;
+    ht_actor *a;
+
+    if (!is_awaited && !was_paused) {
+        return false;
+    }
+    uplink->is_paused =
+        is_awaited && (was_paused || (flags & HTI_STOP_SKIPS) != 0);
+    for (uint32_t i = 1; (a = hti_slot_at(uplink->node, i)) != NULL; i++) {
+        if (!is_awaited || !(holds_up_pause(uplink, a, kinds) ||
+                             is_mover_with_calls(uplink, a))) {
+            hti_actor_note_fed(a);
+            continue;
+        }
+        if (uplink->is_paused && !was_paused &&
+            (a->flags & HTI_ACTOR_SYSTEM) == 0) {
+            hti_actor_mark_unfed(a);
+        }
+        if (uplink->has_new_elders) {
+            mark_early_work(uplink, a);
+        } else if (looks && (a->drain_marks & HTI_DRAIN_EARLY) != 0) {
+            hti_answer_sweep(a, HTI_SWEEP_LOOK);
+        }
+        has = has || has_long_job(uplink, a);
+    }
+    uplink->has_new_elders = false;
+    if (looks) {
+        uplink->next_look_ms = now_ms + HTI_SWEEP_MS;
+    }
+    return uplink->is_paused && !has;
 }
