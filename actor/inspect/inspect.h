@@ -212,8 +212,8 @@ bool hti_wait_is_own(const ht_actor *actor);
 void hti_wait_describe(const ht_actor *actor, char *text, size_t size);
 
 /* Returns whether the actor in this slot is idle: it has no queued messages,
- * unanswered calls or stashed casts, and is neither running nor waiting for a
- * reply.  A drain waits for this condition. */
+ * unanswered calls or stashed casts (hti_stash_is_awaited()), and is neither
+ * running nor waiting for a reply.  A drain waits for this condition. */
 bool hti_slot_is_idle(const ht_actor *actor);
 
 /* Registers the metric that reports slow callbacks.  Fails with HT_ENOMEM. */

@@ -279,6 +279,35 @@ TEST(test_a_singleton_stays_for_the_stash_of_its_worker)
     assert_int_equal(finished, STASHED);
 }
 
+static ht_ref gate;
+
+static ht_err stash_until_told(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return strcmp(ht_msg_variant(msg), "Look") == 0
+               ? unstash_if_ready(self, NULL)
+               : stash_until_ready(self, msg, call);
+}
+
+static ht_err tell_gate(ht_actor *self, const ht_event *event)
+{
+    (void)self, (void)event;
+    return ht_cast(node, gate, "Look", NULL, 0);
+}
+
+TEST(test_a_stash_may_wait_for_the_timer_of_another_actor)
+{
+    static const ht_behavior stashing = {.handle = stash_until_told};
+    static const ht_behavior clock = {.init = tick_often,
+                                      .on_event = tell_gate};
+
+    ready_ms = ht_sim_now_ms(sim) + READY_MS;
+    gate = spawn(&stashing);
+    (void)spawn(&clock);
+    CHECK_OK(ht_cast(node, gate, "Save", NULL, 0));
+    assert_in_range(drain_ms(node, 0), READY_MS, READY_MS + 2000);
+    assert_int_equal(finished, 1);
+}
+
 TEST(test_casts_that_stay_stashed_fail_the_drain)
 {
     ready_ms = UINT64_MAX;
