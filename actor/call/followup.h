@@ -13,19 +13,13 @@
 
 #include "actor/mailbox/inbox.h"
 
-/* The bits of ht_actor.follows_up and of hti_flight.follows_up. */
-#define HTI_FOLLOWS_UP 1u
-/* The work is early (HTI_DRAIN_EARLY), and so are the calls that continue it.
- */
-#define HTI_FOLLOWS_EARLY 2u
-
 /* Returns whether the running callback is working on behalf of a message, which
  * makes any asynchronous call or job that it starts a follow-up. */
 static inline bool hti_works_for_message(const ht_actor *self)
 {
     const ht_msg *msg = self->served;
 
-    if (self->follows_up != 0) {
+    if (self->follows_up) {
         return true;
     }
     if (msg == NULL && self->has_inbox) {

@@ -9,6 +9,7 @@
 #include "actor/groups/groups.h"
 #include "actor/inspect/inspect.h"
 #include "actor/mailbox/control.h"
+#include "actor/run/blocking.h"
 #include "actor/run/peer_cleanup.h"
 #include "actor/run/work.h"
 #include "actor/send/put.h"
@@ -259,9 +260,15 @@ bool hti_uplink_movers_owe_replies(struct hti_uplink *uplink)
 /* ---- long jobs ---------------------------------------------------------- */
 
 /* Marks the actor's follow-ups as early, and a mover's open calls too.  The
- * actor counts as having early work until it has got round to the sweep. */
-static void mark_early_work(struct hti_uplink *uplink, const ht_actor *a)
+ * actor counts as having early work until it has got round to the sweep.
+ *
+ * Hardtack's own actors get their work in letters rather than in messages, so
+ * we cannot tell whether they are fed. */
+static void mark_early_work(struct hti_uplink *uplink, ht_actor *a)
 {
+    if ((a->flags & HTI_ACTOR_SYSTEM) == 0) {
+        hti_actor_mark_unfed(a);
+    }
     hti_actor_mark(a->node, a->pid, HTI_DRAIN_EARLY);
     hti_answer_sweep(a, is_mover_with_calls(uplink, a)
                             ? HTI_SWEEP_NOTE_ALL
@@ -270,43 +277,42 @@ static void mark_early_work(struct hti_uplink *uplink, const ht_actor *a)
 
 /* Returns whether a busy actor has a *long job*, which a steady supply of short
  * ones cannot explain.  Either it is still doing work that it had when the
- * upgrade began, or it has been busy throughout this pause without getting a
- * message from anyone else. */
+ * upgrade began, or it has been busy ever since without getting a message from
+ * anyone else.  A Python actor's `handled` runs ahead of its handlers, and its
+ * calls are no follow-ups, so we look at the call that it was making. */
 static bool has_long_job(const struct hti_uplink *uplink, const ht_actor *a)
 {
     const struct hti_elder *elder = elder_of(uplink, a);
 
-    return (elder != NULL && a->handled <= elder->handled + elder->backlog) ||
+    return (elder != NULL && (a->handled <= elder->handled + elder->backlog ||
+                              (a->busy && elder->tag != 0 &&
+                               hti_rt_is_pending(a->node, elder->tag)))) ||
            (a->drain_marks & HTI_DRAIN_EARLY) != 0 ||
            (a->control & HTI_CONTROL_UNFED) != 0;
 }
 
-/* Hardtack's own actors get their work in letters rather than in messages, so
- * we cannot tell whether they are fed. */
 bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
                                 unsigned kinds,
                                 unsigned flags)
 {
     uint64_t now_ms = ht_now_ms(uplink->node);
     bool is_awaited = (flags & HTI_STOP_PAUSES) != 0;
-    bool was_paused = uplink->is_paused;
-    bool looks = now_ms >= uplink->next_look_ms, has = false;
+    bool looks = now_ms >= uplink->next_look_ms, has;
     ht_actor *a;
 
-    if (!is_awaited && !was_paused) {
+    if (!is_awaited && !uplink->has_marks) {
         return false;
     }
-    uplink->is_paused =
-        is_awaited && (was_paused || (flags & HTI_STOP_SKIPS) != 0);
+    uplink->has_marks = is_awaited;
+    if (uplink->has_new_elders) {
+        hti_blocking_mark_early(uplink->node->pool);
+    }
+    has = hti_blocking_has_early(uplink->node->pool);
     for (uint32_t i = 1; (a = hti_slot_at(uplink->node, i)) != NULL; i++) {
         if (!is_awaited || !(holds_up_pause(uplink, a, kinds) ||
                              is_mover_with_calls(uplink, a))) {
             hti_actor_note_fed(a);
             continue;
-        }
-        if (uplink->is_paused && !was_paused &&
-            (a->flags & HTI_ACTOR_SYSTEM) == 0) {
-            hti_actor_mark_unfed(a);
         }
         if (uplink->has_new_elders) {
             mark_early_work(uplink, a);
@@ -319,5 +325,5 @@ bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
     if (looks) {
         uplink->next_look_ms = now_ms + HTI_SWEEP_MS;
     }
-    return uplink->is_paused && !has;
+    return is_awaited && !has;
 }
