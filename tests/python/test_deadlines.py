@@ -84,7 +84,7 @@ class LateTimeouts(WithBackend):
 
     async def test_the_cancellation_overtakes_the_timeout_of_a_spawn(self):
         def time_out(bridge, pid, token, *rest):
-            self.here._link._futures[token].set_result((errors.number(hardtack.Timeout), b""))
+            self.here._link._futures[token].deliver((errors.number(hardtack.Timeout), b""))
 
         async def spawn():
             with mock.patch.object(hardtack._native, "spawn_on", time_out):

@@ -231,6 +231,50 @@ class Programs(Case):
             "True\nserved\n",
         )
 
+    async def test_ctrl_c_ends_the_program_wherever_it_interrupts_streams(self):
+        """Python runs signal handlers at the start of a function and after a call into C.  A profiler can raise at the same places."""
+        await self.ends_quietly(
+            """
+            import collections.abc, contextlib, itertools, logging
+
+            class Feed(hardtack.Entity, shards=1):
+                async def numbers(self) -> collections.abc.AsyncIterator[int]:
+                    for number in itertools.count():
+                        yield number
+
+            def places_of_the_package(visit):
+                def profile(frame, event, function):
+                    if event in ("call", "c_return") and frame.f_globals.get("__package__") == "hardtack":
+                        visit((frame.f_code.co_qualname, function.__name__ if function else ""))
+                return profile
+
+            async def read(stream, count):
+                for _ in range(count):
+                    await anext(stream)
+
+            async def main(visit):
+                async with hardtack.Node(**SETTINGS, entities_alone=True) as node:
+                    node.host(Feed)
+                    streams = [node.entity(Feed, "a").numbers.stream() for _ in range(3)]
+                    await asyncio.gather(*(read(stream, 1) for stream in streams))
+                    sys.setprofile(places_of_the_package(visit))
+                    await asyncio.gather(*(read(stream, 50) for stream in streams))
+                    sys.setprofile(None)
+
+            logging.disable()
+            places = set()
+            asyncio.run(main(places.add))
+            for chosen in sorted(places):
+                def interrupt(place):
+                    if place == chosen:
+                        raise KeyboardInterrupt
+                with contextlib.suppress(KeyboardInterrupt):
+                    asyncio.run(main(interrupt))
+            print(len(places) > 10)
+            """,
+            "True\n",
+        )
+
     async def test_children_start_nodes_of_their_own(self):
         await self.ends_quietly(
             """

@@ -2,6 +2,7 @@
 """Offers and spawns *kinds*, which are actor classes that a node instantiates on request from any node."""
 
 import contextlib
+import contextvars
 import json
 from typing import Any, TypeAlias
 
@@ -173,5 +174,5 @@ async def spawn_on(link: Link, far: Remote, ms: int, *, linked: bool) -> schema.
         raise
     ref = exits.ref_of(data)
     link.child_ends.expect(ref)
-    end.add_done_callback(lambda _: link.child_ends.record(ref, *end.result()))
+    end.add_done_callback(lambda _: link.child_ends.record(ref, *end.result()), context=contextvars.copy_context())
     return ref
