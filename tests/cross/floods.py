@@ -56,7 +56,7 @@ FLOODS = ["none", "small-casts", "casts-of-4k", "notified-casts", "waiting-casts
 NEVER_FULL = ["none", "waiting-casts-of-256k", "calls-at-limit", "streams"]
 # These cells have a flood and a bystander.
 BYSTANDER_LIMITS = [
-    Limit(Cells("crowd-of-callers", "large-call"), "docs/limits.md", "any actor that sends as much as one of them is refused too."),
+    Limit(Cells("crowd-of-callers", "large-call"), "docs/limits.md", "so it too is refused if it queues that much."),
     Limit(Cells("calls-at-limit", "call|large-call|store|entity"), "docs/limits.md", "All callers share the limit on calls in flight"),
     Limit(Cells("joins", "store|entity"), "docs/limits.md", "A flood of joins and leaves delays all messages"),
 ]
