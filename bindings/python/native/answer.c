@@ -76,6 +76,20 @@ static PyObject *result(PyObject *self, PyObject *unused)
     return Py_NewRef(value != NULL ? value : Py_None);
 }
 
+/* Tasks do not need done() or cancelled(), but libraries such as AnyIO call
+ * them on the future that a task is waiting for. */
+static PyObject *done(PyObject *self, PyObject *unused)
+{
+    (void)unused;
+    return PyBool_FromLong(((struct answer *)self)->result != NULL);
+}
+
+static PyObject *cancelled(PyObject *self, PyObject *unused)
+{
+    (void)self, (void)unused;
+    return Py_NewRef(Py_False);
+}
+
 /* ---- resuming ----------------------------------------------------------- */
 
 /* Calls loop.call_soon(callback, answer, context=context). */
@@ -111,13 +125,13 @@ static bool resume(struct answer *answer, bool is_immediate)
         PyObject *waiter = PyList_GetItem(waiters, i);
         PyObject *callback = PyTuple_GetItem(waiter, 0);
         PyObject *context = PyTuple_GetItem(waiter, 1);
-        PyObject *done = is_immediate && type == NULL
-                             ? PyObject_CallMethodObjArgs(
-                                   context, run_name, callback, answer, NULL)
-                             : call_soon(answer, callback, context);
+        PyObject *value = is_immediate && type == NULL
+                              ? PyObject_CallMethodObjArgs(
+                                    context, run_name, callback, answer, NULL)
+                              : call_soon(answer, callback, context);
 
-        if (done != NULL) {
-            Py_DECREF(done);
+        if (value != NULL) {
+            Py_DECREF(value);
         } else if (type == NULL) {
             PyErr_Fetch(&type, &error, &traceback);
         } else {
@@ -206,7 +220,9 @@ bool htpy_add_answer_class(PyObject *module)
     static PyMethodDef methods[] = {
         METHOD(add_done_callback, METH_FASTCALL | METH_KEYWORDS),
         METHOD(cancel, METH_VARARGS | METH_KEYWORDS),
+        METHOD(cancelled, METH_NOARGS),
         METHOD(deliver, METH_O),
+        METHOD(done, METH_NOARGS),
         METHOD(get_loop, METH_NOARGS),
         METHOD(result, METH_NOARGS),
         {"__class_getitem__", Py_GenericAlias, METH_O | METH_CLASS, NULL},
