@@ -17,14 +17,12 @@
 #include "actor/supervise/retire.h"
 #include "subprocess/inside/state.h"
 
-/* Returns the actor's entry in `elders`, or NULL if it was spawned after the
- * upgrade began. */
-static const struct hti_elder *elder_of(const struct hti_uplink *uplink,
+/* Returns the actor's entry, or NULL if it was spawned after the census. */
+static const struct hti_elder *elder_of(const struct hti_census *census,
                                         const ht_actor *a)
 {
-    return a->index < uplink->elders_count &&
-                   uplink->elders[a->index].pid == a->pid
-               ? &uplink->elders[a->index]
+    return a->index < census->count && census->elders[a->index].pid == a->pid
+               ? &census->elders[a->index]
                : NULL;
 }
 
@@ -37,7 +35,7 @@ static const struct hti_elder *elder_of(const struct hti_uplink *uplink,
  * for a singleton's HT_GLOBAL_HELD. */
 static bool is_poller(const struct hti_uplink *uplink, const ht_actor *a)
 {
-    const struct hti_elder *elder = elder_of(uplink, a);
+    const struct hti_elder *elder = elder_of(&uplink->at_start, a);
     bool is_elder = elder != NULL && elder->handled == a->handled;
 
     if (!hti_wait_is_own(a) ||
@@ -86,21 +84,21 @@ holds_up_pause(struct hti_uplink *uplink, const ht_actor *a, unsigned kinds)
             hti_directory_is_global(uplink->node->directory, a->pid));
 }
 
-/* Without the memory for this, no actor counts as a poller. */
-static void note_elders(struct hti_uplink *uplink)
+/* If memory runs out, the census is empty. */
+static void take_census(ht_node *node, struct hti_census *census)
 {
     uint32_t count = 1;
 
-    while (hti_slot_at(uplink->node, count) != NULL) {
+    while (hti_slot_at(node, count) != NULL) {
         count++;
     }
-    free(uplink->elders);
-    uplink->elders = calloc(count, sizeof(*uplink->elders));
-    uplink->elders_count = uplink->elders != NULL ? count : 0;
-    for (uint32_t i = 1; i < uplink->elders_count; i++) {
-        const ht_actor *a = hti_slot_at(uplink->node, i);
+    free(census->elders);
+    census->elders = calloc(count, sizeof(*census->elders));
+    census->count = census->elders != NULL ? count : 0;
+    for (uint32_t i = 1; i < census->count; i++) {
+        const ht_actor *a = hti_slot_at(node, i);
 
-        uplink->elders[i] =
+        census->elders[i] =
             (struct hti_elder){.pid = a->pid,
                                .handled = a->handled,
                                .backlog = HTI_LOAD_MESSAGES(a->load)};
@@ -108,14 +106,14 @@ static void note_elders(struct hti_uplink *uplink)
     for (uint64_t table = 0; table <= UINT8_MAX; table++) {
         const struct hti_flight *f;
 
-        for (uint64_t at = table << 56;
-             (f = hti_flight_find(uplink->node, at)) != NULL; at++) {
+        for (uint64_t at = table << 56; (f = hti_flight_find(node, at)) != NULL;
+             at++) {
             uint64_t tag = hti_flight_tag(f);
-            const ht_actor *a = hti_actor_find(uplink->node, f->caller);
+            const ht_actor *a = hti_actor_find(node, f->caller);
 
-            if (a != NULL && a->index < uplink->elders_count &&
-                hti_rt_is_pending(uplink->node, tag)) {
-                uplink->elders[a->index].tag = tag;
+            if (a != NULL && a->index < census->count &&
+                hti_rt_is_pending(node, tag)) {
+                census->elders[a->index].tag = tag;
             }
         }
     }
@@ -133,8 +131,7 @@ bool hti_uplink_only_polls(struct hti_uplink *uplink,
     const ht_actor *a;
 
     if (begins && !uplink->is_beginning) {
-        note_elders(uplink);
-        uplink->has_new_elders = true;
+        take_census(node, &uplink->at_start);
     }
     uplink->is_beginning = begins;
     for (size_t pass = 0; pass < 2; pass++) {
@@ -277,12 +274,12 @@ static void mark_early_work(struct hti_uplink *uplink, ht_actor *a)
 
 /* Returns whether a busy actor has a *long job*, which a steady supply of short
  * ones cannot explain.  Either it is still doing work that it had when the
- * upgrade began, or it has been busy ever since without getting a message from
+ * pause began, or it has been busy ever since without getting a message from
  * anyone else.  A Python actor's `handled` runs ahead of its handlers, and its
  * calls are no follow-ups, so we look at the call that it was making. */
 static bool has_long_job(const struct hti_uplink *uplink, const ht_actor *a)
 {
-    const struct hti_elder *elder = elder_of(uplink, a);
+    const struct hti_elder *elder = elder_of(&uplink->at_pause, a);
 
     return (elder != NULL && (a->handled <= elder->handled + elder->backlog ||
                               (a->busy && elder->tag != 0 &&
@@ -297,14 +294,16 @@ bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
 {
     uint64_t now_ms = ht_now_ms(uplink->node);
     bool is_awaited = (flags & HTI_STOP_PAUSES) != 0;
+    bool marks = (flags & HTI_STOP_MARKS) != 0;
     bool looks = now_ms >= uplink->next_look_ms, has;
     ht_actor *a;
 
-    if (!is_awaited && !uplink->has_marks) {
+    if (!marks && !uplink->has_marks) {
         return false;
     }
     uplink->has_marks = is_awaited;
-    if (uplink->has_new_elders) {
+    if (marks) {
+        take_census(uplink->node, &uplink->at_pause);
         hti_blocking_mark_early(uplink->node->pool);
     }
     has = hti_blocking_has_early(uplink->node->pool);
@@ -314,14 +313,13 @@ bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
             hti_actor_note_fed(a);
             continue;
         }
-        if (uplink->has_new_elders) {
+        if (marks) {
             mark_early_work(uplink, a);
         } else if (looks && (a->drain_marks & HTI_DRAIN_EARLY) != 0) {
             hti_answer_sweep(a, HTI_SWEEP_LOOK);
         }
         has = has || has_long_job(uplink, a);
     }
-    uplink->has_new_elders = false;
     if (looks) {
         uplink->next_look_ms = now_ms + HTI_SWEEP_MS;
     }
