@@ -56,13 +56,15 @@ static inline void hti_actor_set_busy(ht_actor *self, bool on)
 {
     atomic_store_explicit(&self->busy, on, memory_order_relaxed);
 }
-/* Marks `self` as busy, and records how many casts it has passed on, for the
- * log of a stop that cuts them.  `busy` holds that count plus one, and
- * saturates. */
-static inline void hti_actor_set_busy_with(ht_actor *self, unsigned casts)
+/* Marks `self` as busy, and records how many unfinished casts it has passed on,
+ * and whether any of them is early work. */
+static inline void
+hti_actor_set_busy_with(ht_actor *self, unsigned casts, bool has_early)
 {
+    unsigned count = casts < HTI_BUSY_COUNT ? casts + 1 : HTI_BUSY_COUNT;
+
     atomic_store_explicit(&self->busy,
-                          (uint8_t)(casts < UINT8_MAX ? casts + 1 : UINT8_MAX),
+                          (uint8_t)(count | (has_early ? HTI_BUSY_EARLY : 0)),
                           memory_order_relaxed);
 }
 /* Ends the actor, running its terminate callback.  See exit.c for the steps.

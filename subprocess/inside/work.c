@@ -275,8 +275,9 @@ static void mark_early_work(struct hti_uplink *uplink, ht_actor *a)
 /* Returns whether a busy actor has a *long job*, which a steady supply of short
  * ones cannot explain.  Either it is still doing work that it had when the
  * pause began, or it has been busy ever since without getting a message from
- * anyone else.  A Python actor's `handled` runs ahead of its handlers, and its
- * calls are no follow-ups, so we look at the call that it was making. */
+ * anyone else.  A Python actor's `handled` runs ahead of its handlers, so it
+ * reports its early casts itself.  The calls of its handlers are no follow-ups,
+ * so we also look at the call that it was making. */
 static bool has_long_job(const struct hti_uplink *uplink, const ht_actor *a)
 {
     const struct hti_elder *elder = elder_of(&uplink->at_pause, a);
@@ -285,7 +286,16 @@ static bool has_long_job(const struct hti_uplink *uplink, const ht_actor *a)
                               (a->busy && elder->tag != 0 &&
                                hti_rt_is_pending(a->node, elder->tag)))) ||
            (a->drain_marks & HTI_DRAIN_EARLY) != 0 ||
+           (a->busy & HTI_BUSY_EARLY) != 0 ||
            (a->control & HTI_CONTROL_UNFED) != 0;
+}
+
+/* Returns whether the actor is busy only because it has passed on calls.  A
+ * pause does not wait for open calls, which may be long polls. */
+static bool only_owes_replies(const ht_actor *a, unsigned kinds)
+{
+    return a->busy == 1 && a->answers_open != 0 &&
+           (hti_slot_work(a) & kinds) == 0;
 }
 
 bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
@@ -303,6 +313,7 @@ bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
     }
     uplink->has_marks = is_awaited;
     if (marks) {
+        uplink->node->stop.pauses++;
         take_census(uplink->node, &uplink->at_pause);
         hti_blocking_mark_early(uplink->node->pool);
     }
@@ -317,6 +328,9 @@ bool hti_uplink_has_no_long_job(struct hti_uplink *uplink,
             mark_early_work(uplink, a);
         } else if (looks && (a->drain_marks & HTI_DRAIN_EARLY) != 0) {
             hti_answer_sweep(a, HTI_SWEEP_LOOK);
+        }
+        if (only_owes_replies(a, kinds)) {
+            hti_actor_note_fed(a);
         }
         has = has || has_long_job(uplink, a);
     }
