@@ -231,10 +231,11 @@ static void check_that_all_have_terminated(void)
 }
 
 /* The node is freed while children fail and restart.  Each child that has
- * started is terminated. */
+ * started is terminated.  After a slow drain, the stop waits up to a second on
+ * purpose, to let periodic timers tick. */
 SCENE(trees,
       .nodes = ONE_NODE,
-      .patience_ms = 200,
+      .patience_ms = 1200,
       .stays_busy = true,
       .check_at_end = check_that_all_have_terminated)
 {
