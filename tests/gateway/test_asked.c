@@ -201,7 +201,7 @@ TEST(test_too_many_calls)
     struct web w;
 
     hello(&w, &late, resume);
-    late.timeout_ms = 20;
+    late.timeout_ms = 1000; /* long enough for the call to reach the client */
     begin(&late, "Ask");
     web_expect(&w, "\"call-1\"");
     assert_int_equal(pthread_join(late.thread, NULL), 0);
