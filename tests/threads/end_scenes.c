@@ -231,11 +231,10 @@ static void check_that_all_have_terminated(void)
 }
 
 /* The node is freed while children fail and restart.  Each child that has
- * started is terminated.  After a slow drain, the stop waits up to a second on
- * purpose, to let periodic timers tick. */
+ * started is terminated. */
 SCENE(trees,
       .nodes = ONE_NODE,
-      .patience_ms = 1200,
+      .patience_ms = 200,
       .stays_busy = true,
       .check_at_end = check_that_all_have_terminated)
 {
