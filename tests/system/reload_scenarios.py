@@ -5,9 +5,9 @@ import signal
 from harness import equal, scenario, until
 
 
-def configure(scene, peers):
+def configure(scene, peers, more=""):
     sections = "".join(f"[peer p{number}]\n{lines}\n" for number, lines in enumerate(peers))
-    return scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n{sections}")
+    return scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n{sections}{more}")
 
 
 def reload(node, *peers):
@@ -54,6 +54,16 @@ def one_of_two_sections_for_an_address_is_removed(scene):
     reload(a, plain)
     a.sees(b)
     equal(links_made(a, b), made, "the number of links to b")
+
+
+@scenario
+def a_client_uses_the_cookie_on_a_unix_socket_that_a_reload_adds(scene):
+    address, hidden = "address = unix:" + scene.path("b.peers"), "[node]\nhidden = yes\n"
+    b = scene.node("b", config=scene.write("b.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n[listen local]\n{address}\n"))
+    a = scene.node("a", config=configure(scene, [], hidden))
+    configure(scene, [address], hidden)
+    a.signal(signal.SIGHUP)
+    until("the client connects", lambda: links_made(a, b) == 1)
 
 
 @scenario
