@@ -57,7 +57,7 @@ static inline void hti_actor_set_busy(ht_actor *self, bool on)
     atomic_store_explicit(&self->busy, on, memory_order_relaxed);
 }
 /* Marks `self` as busy, and records how many unfinished casts it has passed on,
- * and whether any of them is early work. */
+ * and whether any of them, or any message that it is holding, is early work. */
 static inline void
 hti_actor_set_busy_with(ht_actor *self, unsigned casts, bool has_early)
 {
