@@ -76,15 +76,22 @@ static ht_err refuse_if(bool is_wrong, const char *why)
     return is_wrong ? hti_start_fail(HT_ECONFIG, "%s", why) : HT_OK;
 }
 
+static const char unused_certificate[] =
+    "tls_cert_file is set, but no listener asks its peers for a certificate; "
+    "set encryption = tls, or encryption = cookie if that is meant";
+
+static bool has_unused_certificate(const struct hti_settings *s,
+                                   const ht_config *c)
+{
+    return c->encryption == HT_ENCRYPT_DEFAULT &&
+           no_listener_uses_certificate(s) &&
+           !uses_certificate(s, c->peers, c->peers_count);
+}
+
 ht_err hti_check_certificate_use(const struct hti_settings *s,
                                  const ht_config *c)
 {
-    ht_err err = refuse_if(c->encryption == HT_ENCRYPT_DEFAULT &&
-                               no_listener_uses_certificate(s) &&
-                               !uses_certificate(s, c->peers, c->peers_count),
-                           "tls_cert_file is set, but no listener asks its "
-                           "peers for a certificate; set encryption = tls, or "
-                           "encryption = cookie if that is meant");
+    ht_err err = refuse_if(has_unused_certificate(s, c), unused_certificate);
 
     for (size_t i = 0; i < c->listeners_count && err == HT_OK; i++) {
         const ht_listener_config *l = &c->listeners[i];
@@ -273,6 +280,9 @@ void hti_warn_of_config(const struct hti_log *log,
             "threads has no effect; remove it or single_threaded");
     warn_if(log, c->hidden && c->resume == HT_RESUME_YES,
             "resume = yes has no effect on a hidden node; set resume = always");
+    /* At startup, this is an error.  A reload that removes the last TLS peer
+     * must still take effect, so it only warns. */
+    warn_if(log, has_unused_certificate(s, c), unused_certificate);
     warn_of_erlang(log, c);
     warn_of_tracing(log, c);
 }
