@@ -146,6 +146,29 @@ ht_err hti_settings_add_listeners(struct hti_settings *s)
 
 /* ---- peers -------------------------------------------------------------- */
 
+static bool is_too_long(const char *text)
+{
+    return text != NULL && strlen(text) > HTI_NODE_NAME_BYTES_MAX;
+}
+
+/* Rejects the names that the cluster would refuse when it dials the peer. */
+static ht_err check_peer_names(const ht_peer_config *peer)
+{
+    if (is_too_long(peer->name) || is_too_long(peer->server_name)) {
+        return hti_start_fail(
+            HT_ECONFIG,
+            "peer %s: name and server_name may have at most %d bytes",
+            peer->address, HTI_NODE_NAME_BYTES_MAX);
+    }
+    if (peer->name != NULL && hti_is_erlang_address(peer->address) &&
+        !hti_is_node_name(peer->name)) {
+        return hti_start_fail(HT_ECONFIG,
+                              "peer %s: name must have the form NAME@HOST",
+                              peer->address);
+    }
+    return HT_OK;
+}
+
 ht_err hti_settings_check_peer(const struct hti_settings *s,
                                const ht_peer_config *peer)
 {
@@ -162,6 +185,9 @@ ht_err hti_settings_check_peer(const struct hti_settings *s,
         return hti_start_fail(HT_ECONFIG, "peer %s: %s", peer->address, wrong);
     }
     err = hti_settings_check(hti_peer_settings, &section, sizeof(section));
+    if (err == HT_OK) {
+        err = check_peer_names(peer);
+    }
     if (err == HT_OK) {
         err = hti_settings_check_dial(s, peer->address, peer->encryption);
     }

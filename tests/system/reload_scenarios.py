@@ -73,10 +73,12 @@ def an_invalid_peer_changes_nothing(scene):
     a = scene.node("a", config=configure(scene, [right]))
     a.sees(b)
     for wrong, reason in [("address = b:port", "peer b:port"), (right + "\nencryption = tls", "tls_cert_file is not set"),
-                          (right + "\nencryption = none\nserver_name = b", "server_name needs")]:
+                          (right + "\nencryption = none\nserver_name = b", "server_name needs"),
+                          (right + "\nserver_name = " + "b" * 256, "at most 255 bytes"),
+                          ("address = erlang:e@127.0.0.1:1\nname = e", "NAME@HOST")]:
         configure(scene, [f"address = {c.address()}", wrong])
         a.signal(signal.SIGHUP)
         a.logged(reason)
-    equal((a.log().count("HT-NODE-RELOAD-FAILED"), a.log().count("HT-NODE-RELOAD-PEER")), (3, 0), "the failed reloads and the changed peers")
+    equal((a.log().count("HT-NODE-RELOAD-FAILED"), a.log().count("HT-NODE-RELOAD-PEER")), (5, 0), "the failed reloads and the changed peers")
     a.sees(b)
     equal(links_made(a, b), 1, "the number of links to b")
