@@ -16,12 +16,10 @@
     {"hardtack_gateway_" name, help, HT_GAUGE,                                 \
      offsetof(struct gw_loop, gauges[id]), labels},
 #define DURATION(transport)                                                    \
-    {                                                                          \
-        "hardtack_gateway_request_duration_seconds",                           \
-            "Duration of calls and casts from clients.  Excludes streams.",    \
-            HT_HISTOGRAM_SECONDS, offsetof(struct gw_loop, transport##_us),    \
-            "transport=\"" #transport "\""                                     \
-    }
+    {"hardtack_gateway_request_duration_seconds",                              \
+     "Duration of calls and casts from clients.  Excludes streams.",           \
+     HT_HISTOGRAM_SECONDS, offsetof(struct gw_loop, transport##_us),           \
+     "transport=\"" #transport "\""}
 
 static const ht_metric table[] = {
     DURATION(http), DURATION(websocket), DURATION(grpc),

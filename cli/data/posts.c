@@ -14,7 +14,7 @@
 #include "cli/shell/table.h"
 
 #define POSTS(name) HARDTACK__ENTITY__SCAN_REQUEST__POSTS__##name
-#define COLUMNS     "ENTITY|>NUMBER|NAME|TO|METHOD|>FAILURES|>NEXT TRY|LAST ERROR"
+#define COLUMNS "ENTITY|>NUMBER|NAME|TO|METHOD|>FAILURES|>NEXT TRY|LAST ERROR"
 /* The maximum number of rows in one table.  A longer list is printed as several
  * tables, to bound memory use. */
 #define ROWS_MAX 10000

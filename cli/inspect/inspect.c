@@ -172,10 +172,11 @@ static int check_stop(void *arg)
 /* ---- the commands ------------------------------------------------------- */
 
 #define WAIT_OPTION(text)                                                      \
-    {                                                                          \
-        .name = "wait", CLI_OPTION(MS, inspect, wait_ms),                      \
-        .max = HTI_INSPECT_MS_MAX, .otherwise = "1500ms", .help = (text)       \
-    }
+    {.name = "wait",                                                           \
+     CLI_OPTION(MS, inspect, wait_ms),                                         \
+     .max = HTI_INSPECT_MS_MAX,                                                \
+     .otherwise = "1500ms",                                                    \
+     .help = (text)}
 
 static const ht_setting inspect_options[] = {
     WAIT_OPTION("How long to wait for a running handler to return."),

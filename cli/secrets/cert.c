@@ -463,11 +463,12 @@ static int check_node(void *arg)
 }
 
 #define DAYS(standard)                                                         \
-    {                                                                          \
-        .name = "days", CLI_OPTION(COUNT, cert, days), .min = 1,               \
-        .max = DAYS_MAX, .otherwise = standard,                                \
-        .help = "How many days the certificate is valid for."                  \
-    }
+    {.name = "days",                                                           \
+     CLI_OPTION(COUNT, cert, days),                                            \
+     .min = 1,                                                                 \
+     .max = DAYS_MAX,                                                          \
+     .otherwise = standard,                                                    \
+     .help = "How many days the certificate is valid for."}
 static const ht_setting ca_options[] = {DAYS("3650"), {.name = NULL}};
 static const ht_setting node_options[] = {
     DAYS("825"),

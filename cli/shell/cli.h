@@ -71,10 +71,10 @@ const struct cli_given *cli_given(size_t i);
 #define CLI_OPTION(kind, of, field)                                            \
     .type = HT_SETTING_##kind, .at = offsetof(struct of, field)
 #define CLI_JSON                                                               \
-    {                                                                          \
-        .name = "json", .option = "j", CLI_OPTION(BOOL, cli, client.json),     \
-        .help = "Print JSON."                                                  \
-    }
+    {.name = "json",                                                           \
+     .option = "j",                                                            \
+     CLI_OPTION(BOOL, cli, client.json),                                       \
+     .help = "Print JSON."}
 
 /* The NULL-terminated list of all command tables.  Each table ends with an
  * entry whose name is NULL. */

@@ -45,10 +45,7 @@ typedef struct ht_term {
     bool borrowed;
 } ht_term;
 /** Initializes an empty ht_term. */
-#define HT_TERM_INIT                                                           \
-    {                                                                          \
-        NULL, 0, 0, HT_OK, false                                               \
-    }
+#define HT_TERM_INIT {NULL, 0, 0, HT_OK, false}
 
 /** Frees a term that you are not going to send.  Does nothing if t is NULL. */
 HT_API void ht_term_fini(ht_term *t);

@@ -7,9 +7,7 @@
 #define DATA        2 /* index of the part that `pieces` are appended to */
 
 #define PARTS_OF(r)                                                            \
-    {                                                                          \
-        &(r)->text, &(r)->name, &(r)->data, &(r)->metadata, &(r)->trace        \
-    }
+    {&(r)->text, &(r)->name, &(r)->data, &(r)->metadata, &(r)->trace}
 
 static size_t length_of(const ht_bytes *pieces, size_t count)
 {

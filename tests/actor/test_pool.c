@@ -14,10 +14,7 @@ struct door {
     unsigned count;
 };
 
-#define DOOR_INIT                                                              \
-    {                                                                          \
-        PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0                 \
-    }
+#define DOOR_INIT {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0}
 
 static void door_knock(struct door *door)
 {

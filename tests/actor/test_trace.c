@@ -175,7 +175,7 @@ static void print_children(FILE *out, const ht_trace *parent)
 {
     for (const ht_span *s = spans; s < spans + count; s++) {
         if (memcmp(&s->parent, parent, offsetof(ht_trace, flags)) == 0) {
-            fprintf(out, "%c%s(", " *<> ~"[s->kind], s -> method);
+            fprintf(out, "%c%s(", " *<> ~"[s->kind], s->method);
             print_children(out, &s->context);
             fprintf(out, ")");
         }

@@ -36,8 +36,8 @@ static inline ht_err calculate(ht_actor *self, const ht_msg *msg, ht_call call)
 static inline void start(struct pipe_opts opts)
 {
     static const ht_behavior calculator = {.handle = calculate};
-    static const char *const names[7] = {
-        [LOCAL_ONLY] = "secret", [NAMED] = "named"};
+    static const char *const names[7] = {[LOCAL_ONLY] = "secret",
+                                         [NAMED] = "named"};
 
     w = pipe_new(1);
     c = erl_start_node(w, opts);

@@ -26,7 +26,7 @@ enum { UNUSED, WAITS, OPEN, CLOSED }; /* one end of a connection */
 enum { ACK, HELLO, FROM, UNIT };
 #define KIND(m)       ((m) >> 6)
 #define GENERATION(m) ((m) >> 3 & 7)
-#define NUMBER(m)     ((m)&7)
+#define NUMBER(m)     ((m) & 7)
 
 struct conn {
     uint8_t end[2];

@@ -46,10 +46,7 @@ struct row {
     bool hears;
 };
 
-#define N(...)                                                                 \
-    {                                                                          \
-        .is = __VA_ARGS__                                                      \
-    }
+#define N(...)      {.is = __VA_ARGS__}
 #define VOTER       N(FINISHED, .seats = "ABC")
 #define LEADER      N(FINISHED, .seats = "ABC", .leads = true)
 #define NEW_VOTER   N(UNUSED, .seats = "ABC")

@@ -4,18 +4,15 @@
 #include "tests/proto/wire.h"
 
 #define AUTH(case_, member_)                                                   \
-    {                                                                          \
-        .base = PROTOBUF_C_MESSAGE_INIT(                                       \
-            &hardtack__wire__authentication_message__descriptor),              \
-        .msg_case = HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_##case_,       \
-        .member_                                                               \
-    }
+    {.base = PROTOBUF_C_MESSAGE_INIT(                                          \
+         &hardtack__wire__authentication_message__descriptor),                 \
+     .msg_case = HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_##case_,          \
+     .member_}
 #define CONTROL(case_, member_)                                                \
-    {                                                                          \
-        .base = PROTOBUF_C_MESSAGE_INIT(                                       \
-            &hardtack__wire__control_message__descriptor),                     \
-        .msg_case = HARDTACK__WIRE__CONTROL_MESSAGE__MSG_##case_, .member_     \
-    }
+    {.base = PROTOBUF_C_MESSAGE_INIT(                                          \
+         &hardtack__wire__control_message__descriptor),                        \
+     .msg_case = HARDTACK__WIRE__CONTROL_MESSAGE__MSG_##case_,                 \
+     .member_}
 
 static ProtobufCBinaryData text(const char *s)
 {

@@ -54,7 +54,7 @@ static struct server {
     struct statement late;
     struct kept *kept;
     struct database primary, backup;
-} * server;
+} *server;
 
 struct sim_table_totals sim_table_totals;
 

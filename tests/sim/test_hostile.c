@@ -14,12 +14,9 @@
 #include "addons/store/raft/core/internal.h"
 #include "sim/disk.h"
 
-#define OWN   1u
-#define GROUP 77u
-#define SECRET                                                                 \
-    {                                                                          \
-        1, 2, 3                                                                \
-    }
+#define OWN        1u
+#define GROUP      77u
+#define SECRET     {1, 2, 3}
 #define FILE_BYTES 4096u
 #define STEPS      3000u
 

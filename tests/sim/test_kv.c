@@ -50,10 +50,12 @@ TEST(test_seeds)
 /* ---- the checker itself ------------------------------------------------- */
 
 #define OP(kind_, value_, expected_, result_, begin_, end_)                    \
-    {                                                                          \
-        .kind = LINEAR_##kind_, .value = (value_), .expected = (expected_),    \
-        .result = (result_), .begin = (begin_), .end = (end_)                  \
-    }
+    {.kind = LINEAR_##kind_,                                                   \
+     .value = (value_),                                                        \
+     .expected = (expected_),                                                  \
+     .result = (result_),                                                      \
+     .begin = (begin_),                                                        \
+     .end = (end_)}
 
 TEST(test_the_checker_accepts)
 {

@@ -94,28 +94,10 @@ void check_read(ht_entity_shard shard,
 
 int contract_run_rows(const char *name);
 
-#define PUT(key, text)                                                         \
-    {                                                                          \
-        HTE_ROW_PUT, key,                                                      \
-        {                                                                      \
-            text, sizeof(text) - 1                                             \
-        }                                                                      \
-    }
-#define DELETE(key)                                                            \
-    {                                                                          \
-        HTE_ROW_DELETE, key,                                                   \
-        {                                                                      \
-            0                                                                  \
-        }                                                                      \
-    }
-#define CLEAR(prefix)                                                          \
-    {                                                                          \
-        HTE_ROW_CLEAR, prefix,                                                 \
-        {                                                                      \
-            0                                                                  \
-        }                                                                      \
-    }
-#define ALL_ROWS ((struct hte_range){"", "", HT_ENTITY_PAGE_MAX, false})
+#define PUT(key, text) {HTE_ROW_PUT, key, {text, sizeof(text) - 1}}
+#define DELETE(key)    {HTE_ROW_DELETE, key, {0}}
+#define CLEAR(prefix)  {HTE_ROW_CLEAR, prefix, {0}}
+#define ALL_ROWS       ((struct hte_range){"", "", HT_ENTITY_PAGE_MAX, false})
 
 /* A write to an entity that has the rows a=1 and b=1. */
 struct rows_case {

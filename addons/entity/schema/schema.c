@@ -64,8 +64,8 @@ static ht_bytes default_of(const ProtobufCFieldDescriptor *field,
                        hti_field_size(field) == sizeof(int64_t)
                            ? *(const int64_t *)value
                        : field->type == PROTOBUF_C_TYPE_UINT32
-                           ? (int64_t) * (const uint32_t *)value
-                           : (int64_t) * (const int32_t *)value);
+                           ? (int64_t)*(const uint32_t *)value
+                           : (int64_t)*(const int32_t *)value);
     }
     return hti_bytes_of(strcmp(text, "0") != 0 ? text : "");
 }

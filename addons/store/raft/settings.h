@@ -82,11 +82,10 @@
                  " If you leave this unset, the member also waits until the "  \
                  "log is as large as the last snapshot, provided that it has " \
                  "enough memory and disk space."},                             \
-    {                                                                          \
-        .name = "trailing_entries",                                            \
-        HTS_RAFT_SETTING(config, COUNT, trailing_entries), .standard = 10000,  \
-        .help = "The maximum number of log entries to keep from before "       \
-                "a snapshot, so that slow members can catch up."               \
-    }
+        {.name = "trailing_entries",                                           \
+         HTS_RAFT_SETTING(config, COUNT, trailing_entries),                    \
+         .standard = 10000,                                                    \
+         .help = "The maximum number of log entries to keep from before "      \
+                 "a snapshot, so that slow members can catch up."}
 
 #endif /* HTS_RAFT_SETTINGS_H */

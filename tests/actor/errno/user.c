@@ -45,9 +45,12 @@ static __attribute__((flatten)) void check_stol()
     for (int i = 0; i < WAITS; i++) {
         assert(std::stol("8") == 8);
         move_to_another_thread();
-        try {
+        try
+        {
             (void)std::stol(TOO_LARGE);
-        } catch (const std::out_of_range &) {
+        }
+        catch(const std::out_of_range &)
+        {
             overflows++;
         }
     }

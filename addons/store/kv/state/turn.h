@@ -62,9 +62,7 @@ struct hts_kv_action {
     const ProtobufCMessageDescriptor *reply;
 };
 #define HTS_KV_ACTION(name)                                                    \
-    {                                                                          \
-        hts_kv_do_##name, &hardtack__kv__##name##_reply__descriptor            \
-    }
+    {hts_kv_do_##name, &hardtack__kv__##name##_reply__descriptor}
 /* Allocates a reply, runs the action to fill it in, and returns it.  The reply
  * lasts until the end of the turn.  Returns NULL if it cannot be allocated. */
 void *hts_kv_turn_do(struct hts_kv_turn *turn,

@@ -27,7 +27,7 @@ struct hts_loss {
 /* A special value of hts_loss.index, which means that the member's files are
  * being *set aside*, that is, moved into a subdirectory. */
 #define HTI_LOSS_SET_ASIDE UINT64_MAX
-#define HTI_LOSS_TEXT      "the member has lost entries that it had acknowledged"
+#define HTI_LOSS_TEXT "the member has lost entries that it had acknowledged"
 
 struct hts_meta {
     uint64_t id;    /* the member's id; never 0 */
