@@ -159,6 +159,5 @@ class CarriedRunner(LateRunner):
         await super()._start(kind, code, data)
 
 
-
 def runner_class(cls: type[Actor]) -> type[LateRunner]:
     return LateRunner if cls._hardtack_carry is None else CarriedRunner

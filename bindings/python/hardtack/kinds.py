@@ -4,7 +4,7 @@
 import contextlib
 import contextvars
 import json
-from typing import Any, TypeAlias
+from typing import Any
 
 from . import _native, errors, exits, schema
 from .actors import Actor, carried_classes, kind_of, shape_of
@@ -14,7 +14,7 @@ from .runner import Runner, service_of
 from .service import HintedMethod
 from .starts import Origin
 
-Remote: TypeAlias = "_native._Remote"
+type Remote = _native._Remote
 TIMEOUT_MS_MAX = 3_600_000  # the longest timeout that the library allows for a spawn
 
 
@@ -40,7 +40,7 @@ class Recipe(Origin):
     def __init__(self, link: Link, cls: type[Actor], label: str) -> None:
         self.link, self.cls, self.label, self.number = link, cls, label, next(link.recipe_numbers)
 
-    def register(self, arguments: "_native.MessageType | None" = None) -> "_native.Recipe":
+    def register(self, arguments: _native.MessageType | None = None) -> _native.Recipe:
         self._handle = _native.recipe(service_of(self.link, self.cls), self.number, arguments)
         self.link.recipes[self.number] = self
         return self._handle

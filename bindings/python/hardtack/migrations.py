@@ -6,7 +6,7 @@ import inspect
 import logging
 import types
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from . import _native, hints, schema
 from .actors import Entity, shape_of
@@ -17,10 +17,9 @@ if TYPE_CHECKING:
     from .link import Link
 
 log = logging.getLogger("hardtack")
-F = TypeVar("F", bound=Callable[..., None])
 
 
-def migration(*, to: int) -> Callable[[F], F]:
+def migration[F: Callable[..., None]](*, to: int) -> Callable[[F], F]:
     """Marks the method of an Entity that migrates states older than version `to`. Each state is migrated once.
 
     The method's parameters are old attributes, with their old names and types. These are removed from the state and passed to the method,
@@ -100,7 +99,7 @@ class Migration:
         rest = getattr(_native.decode(self.old.native, state, True, True), "_hardtack_unknown", b"")
         return contextvars.Context().run(self._convert, id, state, rest)
 
-    def run(self, link: "Link", pid: int, head: bytes, rest: bytes) -> None:
+    def run(self, link: Link, pid: int, head: bytes, rest: bytes) -> None:
         """Handles a MIGRATE event: converts one entity's state, and passes the result or the error back to the library."""
         name, _, old = head.partition(b"\0")
         id = name.decode(errors="replace")

@@ -18,7 +18,7 @@ serves_stop_hook = contextvars.ContextVar("serves_stop_hook", default=False)
 class StopHooks:
     """Tracks the on_stop() hooks of one node. May be used only from the node's loop."""
 
-    def __init__(self, bridge: "_native.Bridge") -> None:
+    def __init__(self, bridge: _native.Bridge) -> None:
         self._bridge = bridge
         self._labels: dict[int, str] = {}  # the label of each actor whose hook has not returned, by pid
         self._awaited: set[int] = set()  # the pids of the actors whose hooks the node is still waiting for

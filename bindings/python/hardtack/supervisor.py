@@ -85,7 +85,7 @@ class RemoteChild(_Spec):
 
 
 class _LocalChild(kinds.Recipe):
-    def __init__(self, supervisor: "Supervisor", id: str, spec: Child) -> None:
+    def __init__(self, supervisor: Supervisor, id: str, spec: Child) -> None:
         super().__init__(supervisor._link, spec._cls, id)
         self._supervisor, self._spec, self.shutdown_ms = supervisor, spec, spec._shutdown_ms
         # During an upgrade, a carried actor starts only after the program is ready, so nothing may wait for its start.
@@ -143,7 +143,7 @@ class Supervisor:
             turn.callback(self._link.loop.call_later(shutdown_ms / 1000, turn.close).cancel)
             yield
 
-    def _enter(self, spec: Child | RemoteChild) -> tuple["_native._Child", _LocalChild | None]:
+    def _enter(self, spec: Child | RemoteChild) -> tuple[_native._Child, _LocalChild | None]:
         """Assigns a child its id and registers it. Returns its description for the extension and, for a local child, its recipe."""
         if not isinstance(spec, Child | RemoteChild):
             raise TypeError(f"a supervisor needs a hardtack.Child or a hardtack.RemoteChild, not {spec!r}")
@@ -234,7 +234,7 @@ class Supervisor:
         with translated(context):
             await asyncio.to_thread(function, self._link.bridge, self.ref.pid, argument)
 
-    async def _add(self, row: "_native._Child", child: _LocalChild | None) -> None:
+    async def _add(self, row: _native._Child, child: _LocalChild | None) -> None:
         try:
             await self._change(_native.add_child, row, f"adding the child {row[0]}")
         except errors.Error:

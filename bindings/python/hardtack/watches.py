@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 class Watch(MethodType):
     """One watched socket. The loop does not poll the socket while its callback is queued or running."""
 
-    def __init__(self, runner: "Runner", sock: socket.socket, callback: Callable[[], Any]) -> None:
+    def __init__(self, runner: Runner, sock: socket.socket, callback: Callable[[], Any]) -> None:
         super().__init__("Watch", EMPTY, NONE)
         self.implement(getattr(callback, "__name__", "a socket's callback"), callback)
         self._runner, self._socket, self._callback = runner, sock, callback
@@ -70,7 +70,7 @@ class Watch(MethodType):
         self.arm()
 
 
-def watch(runner: "Runner", sock: socket.socket, callback: Callable[[], Any] | None) -> None:
+def watch(runner: Runner, sock: socket.socket, callback: Callable[[], Any] | None) -> None:
     if not isinstance(sock, socket.socket) or not (callback is None or callable(callback)):
         raise TypeError("watch() needs a socket, and a function or None")
     if callback is not None and sock.fileno() < 0:
