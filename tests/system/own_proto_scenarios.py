@@ -70,8 +70,12 @@ def in_manual(page, pattern):
 
 @scenario
 def methods_are_keywords_of_cpp(scene):
+    """The manual of 0.13.0 told programs to rename such members with macros.  Those must do no harm."""
     generate(scene, "service Notes { rpc Delete(Id) returns (Id); rpc Export(Id) returns (Id); } message Id { int32 id = 1; }")
-    scene.write("main.cc", in_manual("cpp.md", r"```cpp\n(#include <hardtack.hpp>\n#define delete.*?)```") + """
+    scene.write("main.cc", """#include <hardtack.hpp>
+#define delete delete_
+#include "notes.pb-c.h"
+#undef delete
 struct Shelf { void drop(const Id &in, ht::reply<Id> reply) { reply(in); } };
 int main() {
     Notes_Service service = {NOTES__BASE_INIT};
