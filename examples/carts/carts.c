@@ -88,7 +88,7 @@ int main(int argc, char **argv)
         if (sscanf(line, "%99s %99s", customer, article) == 2)
             err = send_put(node, customer, article);
     if (err)
-        fprintf(stderr, "carts: %s: %s\n", ht_strerror(err), ht_start_error());
+        fprintf(stderr, "carts: %s\n", ht_explain(node, err));
     ht_node_free(node);
     return err != HT_OK;
 }

@@ -42,8 +42,7 @@ static void check(bool holds, const char *expected)
 static void must(ht_err err, const char *action)
 {
     if (err != HT_OK) {
-        fprintf(stderr, "demo: cannot %s: %s. %s\n", action, ht_strerror(err),
-                ht_start_error());
+        fprintf(stderr, "demo: cannot %s: %s\n", action, ht_explain(NULL, err));
         exit(1);
     }
 }
@@ -289,7 +288,7 @@ static void try_a_wrong_cookie(const struct peer *peer)
     puts("\n5. A node with another cookie tries to join.");
     check(ht_connect_wait(stranger, peer->address, &patiently) == HT_EAUTH,
           "the wrong cookie is refused");
-    printf("   It is refused: %s\n", ht_start_error());
+    printf("   It is refused: %s\n", ht_explain(stranger, HT_EAUTH));
     ht_node_free(stranger);
 }
 

@@ -134,8 +134,7 @@ int main(int argc, char **argv)
     if (!err)
         err = offers ? serve(node) : fetch(node, file);
     if (err)
-        fprintf(stderr, "download: %s: %s\n", ht_strerror(err),
-                ht_start_error());
+        fprintf(stderr, "download: %s\n", ht_explain(node, err));
     ht_node_free(node);
     fclose(file);
     return err != HT_OK;

@@ -201,7 +201,7 @@ int main(int argc, char **argv)
     if (!err && argc > 3)
         err = ht_connect_wait(node, argv[3], NULL);
     if (err)
-        fprintf(stderr, "server: %s. %s\n", ht_strerror(err), ht_start_error());
+        fprintf(stderr, "server: %s\n", ht_explain(node, err));
     else
         status = serve(uv_default_loop());
     ht_detach(self);

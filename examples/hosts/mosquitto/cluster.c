@@ -90,8 +90,8 @@ int mosquitto_plugin_init(mosquitto_plugin_id_t *id,
         if (strcmp(options[i].key, "peer") == 0)
             err = ht_connect(node, options[i].value, NULL);
     if (err)
-        mosquitto_log_printf(MOSQ_LOG_ERR, "cluster: %s. %s", ht_strerror(err),
-                             ht_start_error());
+        mosquitto_log_printf(MOSQ_LOG_ERR, "cluster: %s",
+                             ht_explain(node, err));
     return err ||
            mosquitto_callback_register(id, MOSQ_EVT_TICK, on_tick, NULL,
                                        NULL) ||
