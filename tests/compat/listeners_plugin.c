@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* listeners_plugin.c - supervises 20 pairs of a file and a session, and then
  * five listeners that take a second to close.  A session prints a line if its
- * file is still open at its end.  The argument is a placement. */
+ * file is still open at its end. */
 #include <hardtack/plugin.h>
 
-#include "placement.h"
+#include <stdio.h>
+#include <unistd.h>
 
 enum { PAIRS = 20, CHILDREN = 2 * PAIRS + 5 };
 
@@ -29,7 +30,7 @@ static void hang_up(ht_actor *self, const ht_exit *why)
     sleep(1);
 }
 
-static ht_err start_tree(ht_node *node, const char *placement)
+static ht_err start_tree(ht_node *node, const char *)
 {
     static const ht_behavior pair[] = {{.terminate = close_file},
                                        {.terminate = save}};
@@ -46,7 +47,6 @@ static ht_err start_tree(ht_node *node, const char *placement)
         children[i].actor.behavior = i < 2 * PAIRS ? &pair[i % 2] : &listener;
         children[i].actor.arg = (void *)&is_closed[i / 2];
     }
-    place(node, placement, 2);
     return ht_supervisor_start(node, &spec, NULL);
 }
 

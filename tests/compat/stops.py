@@ -13,7 +13,7 @@ def _jobs(node: Node, verb: str) -> list[str]:
 
 
 def check(trial: Trial) -> None:
-    """The old node does not understand the closure, so the new one must withdraw its names and groups before its worker ends."""
+    """The new node must tell the old one that it has closed, and handle the casts that were already on their way."""
     new = Node(trial, "new").start(trial.new, plugins=[own_plugin(trial, trial.new, "stopping", "work")])
     old = Node(trial, "old").start(trial.old, [new], plugins=[own_plugin(trial, trial.old, "stopping", "send")])
     until("the worker gets jobs", lambda: "the traffic flows" in new.said())
