@@ -154,4 +154,91 @@ TEST(test_no_duplicate_is_lost_despite_faults)
     farm_test(no_duplicate_is_lost, 3, 4);
 }
 
+/* ---- retries ------------------------------------------------------------- */
+
+static void fail_in_turn(unsigned first, unsigned count, const char *key)
+{
+    for (unsigned i = first; i < first + count; i++) {
+        chores[i] =
+            (struct chore){.job = {.key = key, .free_key = true, .tries = 1},
+                           .takes_ms = 5000,
+                           .fails = 1};
+        EXPECT_OK(farm_enqueue(i));
+        EXPECT(farm_result(i, 10000) == HT_EFAILED);
+    }
+}
+
+/* Retries the first failed job by its place, and returns whether it was. */
+static bool retry_first(void)
+{
+    Hardtack__Jobs__Selection selection = HARDTACK__JOBS__SELECTION__INIT;
+    Hardtack__Jobs__Page *page = farm_list("failed");
+    Hardtack__Jobs__Changed *reply;
+    bool is_retried;
+
+    selection.place = page->jobs[0]->place;
+    EXPECT_OK(hardtack__jobs__queue__retry__wait(farm_client(), &farm_queue,
+                                                 &selection, &reply));
+    is_retried = reply->count == 1;
+    ht_message_free(reply);
+    ht_message_free(page);
+    return is_retried;
+}
+
+static void a_retried_job_takes_its_key(void)
+{
+    fail_in_turn(0, 3, "k");
+    EXPECT(farm_change(false, "", "failed") == 1 && farm_totals().failed == 2);
+    EXPECT(farm_enqueue(1) == HT_EEXIST);
+    EXPECT(farm_change(false, "", "failed") == 0);
+    EXPECT_OK(farm_cancel(0));
+    EXPECT(retry_first());
+    EXPECT_OK(farm_result(1, 10000));
+    EXPECT(chores[1].successes == 1 && farm_totals().failed == 1);
+}
+
+TEST(test_a_retried_job_takes_its_key_again)
+{
+    farm_test(a_retried_job_takes_its_key, 1, 4);
+}
+
+static void a_named_job_runs_without_its_key(void)
+{
+    fail_in_turn(0, 1, "k");
+    chores[1].job = (ht_job){.key = "k", .after_ms = 3600000};
+    EXPECT_OK(farm_enqueue(1));
+    EXPECT(retry_first());
+    farm_run(10000);
+    EXPECT(chores[0].successes == 1);
+    EXPECT_OK(farm_cancel(1));
+    EXPECT(farm_totals().waiting == 0);
+}
+
+TEST(test_a_job_that_is_retried_by_its_place_leaves_a_taken_key_alone)
+{
+    farm_test(a_named_job_runs_without_its_key, 1, 4);
+}
+
+/* They fill several pages, and have more keys than are usually read ahead. */
+static void many_keys_are_taken_again(void)
+{
+    enum { COUNT = 1100 };
+
+    for (unsigned i = 0; i < COUNT; i++) {
+        chores[i] =
+            (struct chore){.job = {.free_key = true, .tries = 1}, .fails = 1};
+    }
+    EXPECT(farm_enqueue_all(0, COUNT) == COUNT);
+    farm_await_empty();
+    ht_sim_stop(farm.sim, WORKER_A);
+    ht_sim_stop(farm.sim, WORKER_B);
+    EXPECT(farm_change(false, "", "failed") == COUNT);
+    EXPECT(farm_enqueue_all(0, COUNT) == 0);
+}
+
+TEST(test_many_retried_jobs_take_their_keys_again)
+{
+    farm_test(many_keys_are_taken_again, 1, 100);
+}
+
 CHECK_MAIN(NULL, NULL)
