@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* mail_plugin - hosts job queues if its arguments contain "host", and serves
  * the queue "mail" of mail.proto if they contain "work".  With "singleton", it
- * also runs the singleton "clerk", which has the same service. */
+ * also runs the singleton "clerk", which has the same service.
+ *
+ * Files in the working directory control the rest of a worker's start.  With
+ * "warm-up", it awaits a job.  It then waits for as long as "hold" exists, and
+ * crashes if "crash" does. */
 #include <hardtack/jobs.h>
 #include <hardtack/kv.h>
 #include <hardtack/plugin.h>
@@ -38,6 +42,25 @@ static void mailer_send(Mail__Mailer_Service *service,
     }
 }
 
+static ht_err finish_start(ht_node *node)
+{
+    const ht_job job = {.queue = "mail", .key = "warm-up"};
+    const Mail__Letter letter = MAIL__LETTER__INIT;
+    ht_err err = HT_OK;
+
+    if (access("warm-up", F_OK) == 0 && (err = mail__mailer__send__enqueue_wait(
+                                             node, &job, &letter)) == HT_OK) {
+        err = mail__mailer__send__result_wait(node, &job, HT_INFINITE, NULL);
+    }
+    while (access("hold", F_OK) == 0) {
+        (void)usleep(10000);
+    }
+    if (access("crash", F_OK) == 0) {
+        (void)raise(SIGKILL);
+    }
+    return err;
+}
+
 static ht_err start(ht_node *node, const char *args)
 {
     static const Mail__Mailer_Service mailer = MAIL__MAILER__INIT(mailer_);
@@ -51,9 +74,11 @@ static ht_err start(ht_node *node, const char *args)
                                                         .behavior = &behavior,
                                                         .waits = true});
     }
-    return err == HT_OK && strstr(args, "work") != NULL
-               ? ht_jobs_serve(node, "mail", &worker, 4)
-               : err;
+    if (err == HT_OK && strstr(args, "work") != NULL &&
+        (err = ht_jobs_serve(node, "mail", &worker, 4)) == HT_OK) {
+        err = finish_start(node);
+    }
+    return err;
 }
 
 HT_PLUGIN = {HT_PLUGIN_ABI, "mail", start, NULL};

@@ -35,9 +35,22 @@ class Postman(Mailer):
     """Runs the jobs of its base class."""
 
 
+async def finish_start(node: hardtack.Node) -> None:
+    """Obeys the same files as ../plugins/mail_plugin.c."""
+    if os.access("warm-up", os.F_OK):
+        job = node.queue("mail", Mailer, key="warm-up").send
+        await job.enqueue("")
+        await job.result()
+    while os.access("hold", os.F_OK):
+        await asyncio.sleep(0.01)
+    if os.access("crash", os.F_OK):
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
 async def main() -> None:
     async with hardtack.Node() as node:
         node.work("mail", Postman())
+        await finish_start(node)
         await node.serve()
 
 
