@@ -118,6 +118,19 @@ tests:
       - {<<: *failed, eval_time: 20m}
       - {<<: *failed, eval_time: 21m}
       - {eval_time: 34m, alertname: HardtackJobsFailed, exp_alerts: []}
+  - name: the stuck posts of a queue raise an alert of their own
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_entity_posts_stuck{instance="a", type="hardtack.jobs"}', values: 0 4x5}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: HardtackEntityPostsStuck, exp_alerts: []}
+      - eval_time: 2m
+        alertname: HardtackJobReportsStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, type: hardtack.jobs}
+            exp_annotations:
+              summary: entities keep failing to accept the outcomes of their jobs, which can hold up those of other entities
+              description: "`hardtack entities posts hardtack.jobs --failing` names them under TO, with their queues and errors. Repair their `then` or `otherwise`; see docs/jobs.md#a-report-that-fails. The alert ends 65 minutes later."
   - name: a due job without a worker raises an alert after a minute, but the restart of a worker does not
     interval: 1m
     input_series:

@@ -2,10 +2,16 @@
 """The methods `then` and `otherwise`: which signatures post() accepts, and what happens while such a method keeps failing."""
 
 import dataclasses
+import json
+import pathlib
+import re
 from typing import Annotated
 
 import hardtack
-from support import Case, folder, until
+from support import CLI, Case, folder, run, until
+
+ALERTS = pathlib.Path(__file__).parents[2] / "config/alerts.yml"
+BROKEN = set()  # the ids of the invoices whose `then` fails
 
 
 @dataclasses.dataclass
@@ -20,6 +26,9 @@ class Till(hardtack.Actor):
 
     def total(self, card: str, currency: str) -> int:
         return 500
+
+    def render(self, size: int) -> bytes:
+        return bytes(size)
 
 
 class Invoice(hardtack.Entity):
@@ -54,6 +63,14 @@ class Invoice(hardtack.Entity):
     def partial(self, card: str, reason: str = "gave up") -> None:
         self.seen.append(f"{card} {reason}")
 
+    def print(self, size: int) -> None:
+        self.post(self.node.queue("till", Till, then=self.printed).render, size)
+
+    def printed(self, value: bytes) -> None:
+        if self.id in BROKEN:
+            raise hardtack.Refused("no paper")
+        self.seen.append(str(len(value)))
+
     def read(self) -> list[str]:
         return self.seen
 
@@ -66,6 +83,11 @@ class Reports(Case):
         node.host(Invoice)
         node.work("till", Till())
         return node
+
+    async def command(self, *words):
+        status, output = await run(CLI, *words, "--node", f"unix:{self.socket}")
+        self.assertEqual(status, 0, output)
+        return output
 
     async def until_seen(self, invoice, line):
         await until(invoice.read)
@@ -95,3 +117,28 @@ class Reports(Case):
         ]:
             await node.entity(Invoice, hook).submit(job, role, hook)
             await self.until_seen(node.entity(Invoice, hook), expected)
+
+    async def test_the_alert_leads_to_the_entities_that_hold_up_their_type(self):
+        node = await self.start()
+        queue, sound = node.entity("hardtack.jobs", "till"), node.entity(Invoice, "sound")
+        BROKEN.update("abcd")
+        self.addCleanup(BROKEN.clear)
+        for count, name in enumerate(["a", "b", "c", "d", "sound"], 1):
+            await node.entity(Invoice, name).print(48_800)
+
+            async def has_ended(count=count):
+                return (await queue.Count())["undelivered"] == count
+
+            await until(has_ended)
+        await node.advance(minutes=10)
+        self.assertEqual(await sound.read(), [])
+
+        rule = ALERTS.read_text().partition("alert: HardtackJobReportsStuck")[2]
+        metrics = {f"{m['name']}{{{m['labels']}}}": m["value"] for m in json.loads(await self.command("status", "--json"))["metrics"]}
+        self.assertEqual(metrics[re.search(r"hardtack_\w+\{.*?\}", rule)[0]], 4)
+        listing = await self.command(*re.search("`hardtack (.*?)`", rule)[1].split())
+        self.assertEqual(sorted(re.findall(r"hardtack.jobs/till .* invoice/(\w+) .*no paper", listing)), list("abcd"))
+
+        BROKEN.clear()
+        await self.command("entities", "again", "hardtack.jobs/till")
+        await self.until_seen(sound, "48800")
