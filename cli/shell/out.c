@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/text/print.h"
+#include "base/text/utf8.h"
 #include "cli/shell/cli.h"
 
 /* The errno of the first failure on standard output, or 0. */
@@ -32,6 +33,15 @@ static void put(void *arg, const char *text, size_t len)
     }
 }
 
+size_t say_escape(char out[4], const char *text, size_t len, size_t *ret_used)
+{
+    /* Stored names may contain the Arabic letter mark, U+061C, so it has to
+     * count as printable.  Its first byte on its own does not. */
+    bool is_mark = len >= 2 && memcmp(text, "\xd8\x9c", 2) == 0;
+
+    return hti_escape(out, text, is_mark ? 1 : len, ret_used);
+}
+
 /* Writes `text` to `out` with escaping, but passes the characters in `keep`
  * through unchanged. */
 static void
@@ -44,7 +54,7 @@ put_escaped(FILE *out, const char *text, size_t len, const char *keep)
         if (text[0] != '\0' && strchr(keep, text[0]) != NULL) {
             put(out, text, 1);
         } else {
-            put(out, one, hti_escape(one, text, len, &used));
+            put(out, one, say_escape(one, text, len, &used));
         }
         text += used;
         len -= used;
@@ -110,6 +120,27 @@ void say_value(const void *data, size_t len)
     } else {
         put(stdout, data, len);
     }
+}
+
+void say_json(const char *text, size_t len)
+{
+    size_t from = 0;
+
+    /* jansson has escaped the characters below a space, and checked the UTF-8.
+     * No unprintable character is above U+FFFF. */
+    for (size_t at = 0, used; at < len; at += used) {
+        char one[4];
+
+        used = 1;
+        if ((uint8_t)text[at] >= 0x7f &&
+            say_escape(one, text + at, len - at, &used) == 4 && used == 1) {
+            used = hti_utf8_next(text + at, len - at);
+            put(stdout, text + from, at - from);
+            say("\\u%04X", (unsigned)hti_utf8_decode(text + at, used));
+            from = at + used;
+        }
+    }
+    put(stdout, text + from, len - from);
 }
 
 bool say_flush(void)

@@ -41,7 +41,7 @@ static int print(json_t *value, size_t flags, bool shorten)
     if (text == NULL) {
         return cli_fail("the answer cannot be printed as JSON");
     }
-    say_value(text, shorten ? hti_json_shorten(text) : strlen(text));
+    say_json(text, shorten ? hti_json_shorten(text) : strlen(text));
     say("\n");
     free(text);
     return EXIT_OK;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/data/bytes.h"
-#include "base/text/print.h"
+#include "cli/shell/out.h"
 
 void table_init(struct table *table, const char *header)
 {
@@ -72,7 +72,7 @@ void table_value(struct table *table, const void *data, size_t len)
     while (len > 0) {
         size_t used;
 
-        out += hti_escape(out, in, len, &used);
+        out += say_escape(out, in, len, &used);
         in += used;
         len -= used;
     }

@@ -25,7 +25,7 @@ struct table {
 void table_init(struct table *table, const char *header);
 void table_fini(struct table *table);
 /* These two functions append a cell.  The text is copied and escaped with
- * hti_escape(). */
+ * say_escape(). */
 void table_text(struct table *table, const char *text);
 void table_value(struct table *table, const void *data, size_t len);
 /* Appends `cells` cells containing "?", for values that are not known. */
