@@ -152,6 +152,31 @@ TEST(test_a_moment_of_wrong_time_changes_nothing)
     CHECK(world.entries[2].begun == 0);
 }
 
+/* Returns how many days ht_entity_now_ms() is ahead of the wall clock. */
+static int64_t days_ahead(void)
+{
+    ht_node *node = world_node(0);
+
+    return (int64_t)(ht_entity_now_ms(node) - ht_wall_ms(node)) /
+           (int64_t)(DAY_MS - 1000);
+}
+
+TEST(test_the_programs_time_follows_only_a_lasting_jump)
+{
+    start_today(1, 0);
+    for (int days = -1; days <= 1; days += 2) {
+        shift(0, days);
+        world_run(HTE_CLOCK_MS - 2000);
+        CHECK(days_ahead() == -days);
+        shift(0, -days);
+        world_run(2000);
+        CHECK(days_ahead() == 0);
+    }
+    shift(0, 1);
+    world_run(HTE_CLOCK_MS + 2000);
+    CHECK(days_ahead() == 0);
+}
+
 TEST(test_a_post_keeps_its_delay_after_a_correction)
 {
     start_today(1, 0);
