@@ -266,6 +266,19 @@ class Callers(Case):
         path.write_text(proto_file("booking", [Booking], [holder(dict[UUID, tuple[int, tuple[date, list[int]]]])]))
         self.assertEqual(await run("protoc", f"-I{path.parent}", f"-I{ROOT}/include", f"-o{path}.set", path, stream="stderr"), (0, ""))
 
+    async def test_protoc_accepts_a_method_with_the_name_of_a_message(self):
+        @dataclass
+        class Invoice:
+            cents: int
+
+        class Billing(hardtack.Actor):
+            def invoice(self) -> Invoice:
+                return Invoice(0)
+
+        path = folder() / "billing.proto"
+        path.write_text(proto_file("billing", [Billing]))
+        self.assertEqual(await run("protoc", f"-I{path.parent}", f"-I{ROOT}/include", f"-o{path}.set", path, stream="stderr"), (0, ""))
+
 
 @unittest.skipUnless(pydantic and hasattr(pydantic.BaseModel, "model_fields"), "Pydantic 2 is not installed")
 class Models(Case):
