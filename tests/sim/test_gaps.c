@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_gaps.c - publishers outpace their links and their subscribers on other
  * simulated nodes.  A subscriber is told before any publisher's numbers skip,
- * and again if it has missed the last ones.  Nobody else is told. */
+ * and again if it has missed the last ones.  Nobody else is told.  The same
+ * goes for what is lost with a link or with the publisher's node. */
 #include <hardtack/gateway.h>
 #include <hardtack/test.h>
 #include <hardtack/wait.h>
@@ -243,6 +244,188 @@ static void cast_as_an_operator(ht_sim *given, void *arg)
 TEST(test_the_cast_of_an_operator_is_a_publication)
 {
     simulate(cast_as_an_operator, 1);
+}
+
+/* ---- lost links and publishers ------------------------------------------- */
+
+enum { OUTAGE_MS = 60000 }; /* long enough to end a link */
+
+/* The subscribers on nodes 1 and 2, which get node 0's numbered ticks. */
+static struct listener {
+    unsigned next;   /* the number after the latest tick */
+    unsigned missed; /* the number after the latest tick that was skipped */
+    unsigned gaps;
+    unsigned ticks_at_gap; /* the value of `ticks` at the latest report */
+    bool is_warned;        /* a report has followed the latest tick */
+} listeners[2];
+static unsigned ticks, losses;
+
+static ht_err hear_tick(ht_actor *self, const ht_msg *msg, ht_call)
+{
+    struct listener *l = ht_state(self);
+    unsigned number;
+
+    memcpy(&number, ht_msg_args(msg).data, sizeof(number));
+    HT_SIM_CHECK(sim, number == l->next || (number > l->next && l->is_warned));
+    l->missed = number > l->next ? number : l->missed;
+    l->next = number + 1;
+    l->is_warned = false;
+    return HT_OK;
+}
+
+static ht_err note_loss(ht_actor *self, const ht_event *)
+{
+    struct listener *l = ht_state(self);
+
+    l->gaps++;
+    l->ticks_at_gap = ticks;
+    l->is_warned = true;
+    return HT_OK;
+}
+
+static void listen_for_ticks(ht_sim *given)
+{
+    static const ht_behavior behavior = {
+        .init = monitor_drops, .handle = hear_tick, .on_event = note_loss};
+
+    sim = given;
+    ticks = 0;
+    for (unsigned i = 0; i < 2; i++) {
+        const ht_actor_spec spec = {.behavior = &behavior,
+                                    .arg = &listeners[i]};
+        ht_node *node = ht_sim_node(sim, 1 + i);
+        ht_ref ref;
+
+        listeners[i] = (struct listener){};
+        HT_SIM_OK(sim, ht_spawn(node, &spec, &ref));
+        HT_SIM_OK(sim, ht_group_join(node, HT_GATEWAY_SCOPE, "news", ref));
+    }
+    ht_sim_run(sim, 1000);
+}
+
+/* Publishes on node 0, through either of the functions that can. */
+static void tick(size_t bytes)
+{
+    static unsigned data[BYTES_MAX / sizeof(unsigned)];
+    ht_node *node = ht_sim_node(sim, 0);
+
+    data[0] = ticks++;
+    if (ht_sim_random(sim, 2) == 0) {
+        (void)ht_group_cast(node, news.scope, news.group, "", data, bytes);
+    } else {
+        (void)!ht_cast_to(node, &news, "", data, bytes);
+    }
+}
+
+static void tick_for(unsigned ms)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        tick(sizeof(unsigned));
+        ht_sim_run(sim, ht_sim_random(sim, 1 + ms / 5));
+    }
+}
+
+/* A subscriber rereads the state when it is told, so the report must be later
+ * than the last tick that it has missed. */
+static void check_listeners(void)
+{
+    ht_sim_run(sim, OUTAGE_MS);
+    for (unsigned i = 0; i < 2; i++) {
+        const struct listener *l = &listeners[i];
+        unsigned missed = l->next < ticks ? ticks : l->missed;
+
+        HT_SIM_CHECK(sim, l->ticks_at_gap >= missed);
+        losses += missed > 0;
+    }
+}
+
+static void disturb(unsigned node, unsigned pause_ms)
+{
+    switch (ht_sim_random(sim, 4)) {
+    case 0:
+        ht_sim_cut(sim, 0, node);
+        break;
+    case 1:
+        ht_sim_pause(sim, node, pause_ms);
+        break;
+    default:
+        ht_sim_partition(sim, 0, node, true);
+    }
+}
+
+static void lose_links_and_publisher(ht_sim *given, void *)
+{
+    static void (*const ends[])(ht_sim *, unsigned) = {
+        ht_sim_kill, ht_sim_power_off, ht_sim_stop};
+
+    listen_for_ticks(given);
+    tick(sizeof(unsigned));
+    ht_sim_run(sim, 1000);
+    for (unsigned round = 0; round < 3; round++) {
+        unsigned ms = ht_sim_random(sim, 2) == 0 ? 1000 : OUTAGE_MS;
+
+        disturb(1 + ht_sim_random(sim, 2), ms);
+        tick_for(ms);
+        ht_sim_heal(sim);
+        if (ht_sim_random(sim, 2) == 0) {
+            tick_for(100);
+        }
+        check_listeners();
+    }
+    disturb(1, ht_sim_random(sim, 15000));
+    for (unsigned i = ht_sim_random(sim, 20); i > 0; i--) {
+        tick(BYTES_MAX);
+    }
+    ends[ht_sim_random(sim, 3)](sim, 0);
+    check_listeners();
+}
+
+TEST(test_a_subscriber_is_told_of_what_a_lost_link_or_publisher_loses)
+{
+    losses = 0;
+    simulate(lose_links_and_publisher, 40);
+    CHECK(losses > 0);
+}
+
+static void come_and_go(ht_sim *given, void *)
+{
+    listen_for_ticks(given);
+    tick_for(100);
+    ht_sim_cut(sim, 0, 1); /* The link resumes. */
+    tick_for(1000);
+    ht_sim_kill(sim, 2); /* This node has published nothing. */
+    ht_sim_run(sim, OUTAGE_MS);
+    ht_sim_heal(sim);
+    tick_for(100);
+    ht_sim_stop(sim, 0);
+    ht_sim_run(sim, OUTAGE_MS);
+    ht_sim_heal(sim);
+    tick_for(100);
+    ht_sim_run(sim, 1000);
+    HT_SIM_CHECK(sim, listeners[0].next == ticks && listeners[0].gaps == 0);
+}
+
+TEST(test_a_resumed_link_a_bystander_and_a_restart_cause_no_gap)
+{
+    simulate(come_and_go, 5);
+}
+
+static void stop_after_an_outage(ht_sim *given, void *)
+{
+    listen_for_ticks(given);
+    ht_sim_isolate(sim, 0, true);
+    ht_sim_run(sim, OUTAGE_MS);
+    tick(sizeof(unsigned)); /* The first tick finds no subscriber. */
+    ht_sim_heal(sim);
+    check_listeners();
+    ht_sim_stop(sim, 0);
+    ht_sim_run(sim, OUTAGE_MS);
+    HT_SIM_CHECK(sim, listeners[0].gaps == 1);
+}
+
+TEST(test_an_outage_is_a_gap_but_the_stop_that_follows_is_not)
+{
+    simulate(stop_after_an_outage, 6);
 }
 
 CHECK_MAIN(NULL, NULL)
