@@ -127,6 +127,22 @@ TEST(test_tries_end_with_the_first_message)
     read_all(stream, 4, HT_ENOPROC);
 }
 
+TEST(test_a_retried_stream_that_has_items_keeps_its_error)
+{
+    ht_dest to = counter(B, 2, 4);
+    ht_stream stream;
+
+    to.tries = 2;
+    to.retry = HT_RETRY_FAILED;
+    workers[B].mode = FAIL;
+    workers[B].err = HT_EFAILED;
+    stream = stream_open(to);
+    workers[B].mode = COUNT;
+    workers[B].err = HT_EARGS;
+    read_all(stream, 2, HT_EARGS);
+    assert_int_equal(workers[B].calls, 2);
+}
+
 TEST(test_forwarded_stream_survives_broken_connections)
 {
     ht_dest to = counter(B, 0, 4);
