@@ -114,6 +114,18 @@ static const struct hti_remote_ops peers = {.advertise = on_advertise,
 static inline ht_err on_event(ht_actor *self, const ht_event *event)
 {
     (void)self;
+    if (event->kind == HT_EVENT_NODE && event->u.node.event != HT_NODE_OPENED &&
+        !event->u.node.hidden) {
+        static const char *const names[] = {
+            [HT_NODE_AUTHENTICATED] = "authenticated",
+            [HT_NODE_READY] = "ready",
+            [HT_NODE_DISCONNECTED] = "disconnected",
+            [HT_NODE_BROKEN] = "broken",
+            [HT_NODE_RESUMED] = "resumed",
+            [HT_NODE_LEAVING] = "leaving"};
+
+        note(heard, "%s %s\n", names[event->u.node.event], event->u.node.name);
+    }
     if (event->kind != HT_EVENT_GROUP) {
         return HT_OK;
     }
