@@ -72,7 +72,8 @@ static void put_value(ht_term *t, ht_node *node, ht_reader *r, hti_note note)
     } else {
         put_plain(t, note, ht_read_bytes(r));
     }
-    hti_term_fail(t, r->err == HT_EARGS ? HT_EINVAL : r->err);
+    hti_term_fail(t,
+                  r->err == hti_reader_error(r, HT_EARGS) ? HT_EINVAL : r->err);
 }
 
 static void put_arguments(ht_term *t, ht_node *node, const ht_args *args)
