@@ -264,6 +264,23 @@ ht_err hti_otlp_start(ht_node *node,
     return HT_OK;
 }
 
+ht_err hti_otlp_check(ht_node *node, const ht_config *config)
+{
+    struct hti_otlp *o = malloc(sizeof *o);
+    ht_err err;
+
+    if (o == NULL) {
+        return HT_ENOMEM;
+    }
+    *o = (struct hti_otlp){.node = node};
+    err = hti_otlp_settings_read(&o->settings, node, config);
+    if (err == HT_OK && o->settings.sampler.one_in != 0) {
+        err = make_client(o);
+    }
+    otlp_free(o);
+    return err;
+}
+
 void hti_otlp_stop(struct hti_otlp *o)
 {
     if (o != NULL) {

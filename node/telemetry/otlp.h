@@ -21,6 +21,9 @@ struct hti_otlp;
 HT_MUSTUSE ht_err hti_otlp_start(ht_node *node,
                                  struct hti_otlp_settings *settings,
                                  struct hti_otlp **ret_otlp);
+/* Returns the error that starting the exporter would return for `config`,
+ * without contacting the collector.  Warnings go to the log of `node`. */
+HT_MUSTUSE ht_err hti_otlp_check(ht_node *node, const ht_config *config);
 /* Spends up to a second sending the remaining spans, then frees the exporter.
  * Does nothing if `otlp` is NULL. */
 void hti_otlp_stop(struct hti_otlp *otlp);

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Edits of a [peer] section, and the links that they keep or end."""
+"""Edits of a [peer] section, the links that they keep or end, and edits that would make the next start fail."""
+import shutil
 import signal
 
-from harness import equal, scenario, until
+from harness import contains, equal, scenario, until
 
 
 def configure(scene, peers, more=""):
@@ -82,3 +83,54 @@ def an_invalid_peer_changes_nothing(scene):
     equal((a.log().count("HT-NODE-RELOAD-FAILED"), a.log().count("HT-NODE-RELOAD-PEER")), (5, 0), "the failed reloads and the changed peers")
     a.sees(b)
     equal(links_made(a, b), 1, "the number of links to b")
+
+
+def errors_of_reload(node, text):
+    """Reloads a configuration file with this text, and returns the errors that the node logs."""
+    node.scene.write("a.conf", text)
+    before = len(node.log())
+    node.signal(signal.SIGHUP)
+    until("the reload ends", lambda: any(id in node.log()[before:] for id in ("HT-NODE-RELOADED", "HT-NODE-RELOAD-FAILED")))
+    return "\n".join(line for line in node.log()[before:].splitlines() if "level=error" in line)
+
+
+@scenario
+def a_reload_says_if_the_next_start_would_fail(scene):
+    base = f"[security]\ncookie_file = {scene.make_cookie()}\n"
+    a = scene.node("a", config=scene.write("a.conf", base))
+    for wrong, reason in [("[limits]\nheartbeat = 10s", "heartbeat"),
+                          ("[trace]\ncollector = nonsense", "collector must be"),
+                          ("[plugin p]\npath = " + scene.path("missing.so"), "missing.so"),
+                          ("[plugin p]\npath = " + scene.write("text.so", "not a library"), "text.so"),
+                          ("[postgres p]\nurl = host=" + scene.dir, "nothing is stored there")]:
+        errors = errors_of_reload(a, f"{base}{wrong}\n")
+        contains(errors, "the next start would fail")
+        contains(errors, reason)
+    plugin = shutil.copy(scene.plugin("calculator"), scene.dir)
+    equal(errors_of_reload(a, f"{base}[limits]\nheartbeat = 500ms\n[plugin p]\npath = {plugin}\n"), "", "the errors of a valid change")
+
+
+@scenario
+def a_reload_applies_what_it_can_although_the_next_start_would_fail(scene):
+    b = scene.node("b")
+    a = scene.node("a", config=configure(scene, []))
+    configure(scene, [f"address = {b.address()}"], "[limits]\nheartbeat = 10s\n")
+    a.signal(signal.SIGHUP)
+    a.logged("the next start would fail")
+    a.sees(b)
+
+
+@scenario
+def a_reload_reports_peers_that_a_start_would_refuse(scene):
+    a = scene.node("a", config=scene.write("a.conf", ""), port=None)
+    peer = "[peer p{}]\naddress = unix:" + scene.path("nobody") + "\n"
+    contains(errors_of_reload(a, peer.format(0)), "the next start would fail: no cookie")
+    contains(errors_of_reload(a, "".join(map(peer.format, range(4097)))), "HT-NODE-RELOAD-FAILED")
+
+
+@scenario
+def a_reload_does_not_miss_the_wiped_cookie_variable(scene):
+    with open(scene.make_cookie(), encoding="utf-8") as file:
+        scene.env["COOKIE"] = file.read().strip()
+    text = "[security]\ncookie_env = COOKIE\n"
+    equal(errors_of_reload(scene.node("a", config=scene.write("a.conf", text)), text), "", "the errors of the reload")
