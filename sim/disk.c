@@ -132,9 +132,12 @@ static void
 write_data(struct data *data, uint64_t at, const uint8_t *bytes, size_t len)
 {
     if (at + len > data->cap) {
-        data->cap = MAX(at + len, 2 * data->cap);
-        data->bytes = realloc(data->bytes, data->cap);
-        require(data->bytes != NULL, "no memory");
+        size_t cap = MAX(at + len, 2 * data->cap);
+        uint8_t *grown = realloc(data->bytes, cap);
+
+        require(grown != NULL, "no memory");
+        data->bytes = grown;
+        data->cap = cap;
     }
     if (at + len > data->len) {
         memset(data->bytes + data->len, 0, at + len - data->len);

@@ -56,7 +56,8 @@ const struct hti_dir_plan *hti_plan_make(const struct hti_directory *dir,
     }
     shares = count_shares(group);
     if (plan == NULL || plan->parts_cap < shares) {
-        plan = realloc(plan, sizeof *plan + shares * sizeof *plan->parts);
+        plan =
+            realloc(group->plan, sizeof *plan + shares * sizeof *plan->parts);
         if (plan == NULL) {
             return NULL;
         }

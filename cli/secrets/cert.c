@@ -58,13 +58,13 @@ static FILE *create(const char *path, unsigned mode)
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
 
-    if (fd >= 0 && file == NULL) {
-        (void)close(fd);
-    }
     if (file == NULL) {
         cli_error(errno == EEXIST ? "%s exists and is not overwritten: %s"
                                   : "cannot make %s: %s",
                   path, strerror(errno));
+    }
+    if (fd >= 0 && file == NULL) {
+        (void)close(fd);
     }
     return file;
 }

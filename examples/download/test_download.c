@@ -52,7 +52,7 @@ static void test(ht_sim *sim, void *arg)
         fopencookie(&c, "w", (cookie_io_functions_t){.write = compare});
 
     (void)arg;
-    setbuf(copy, NULL);
+    setvbuf(copy, NULL, _IONBF, 0);
     HT_SIM_OK(sim, fetch(ht_sim_node(sim, CLIENT), copy));
     fclose(copy);
     HT_SIM_CHECK(sim, c.len == sizeof(content));

@@ -3,6 +3,7 @@
  * pages.h. */
 #include "addons/gateway/pages/pages.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -471,8 +472,10 @@ static ht_err load_directory(struct load *load, DIR *dir)
 {
     char *end = load->path + strlen(load->path), *name = end + 1;
     ht_err err = end == load->path ? HT_OK : check_path(load);
+    const int parent = dirfd(dir);
     const struct dirent *entry;
 
+    assert(parent >= 0);
     while (err == HT_OK && (entry = readdir(dir)) != NULL) {
         DIR *below = NULL;
 
@@ -480,11 +483,11 @@ static ht_err load_directory(struct load *load, DIR *dir)
             continue;
         }
         snprintf(end, 1 + NAME_MAX + 1, "/%s", entry->d_name);
-        if (load->is_app && is_directory(dirfd(dir), name)) {
-            err = open_subdirectory(load, dirfd(dir), name, &below);
+        if (load->is_app && is_directory(parent, name)) {
+            err = open_subdirectory(load, parent, name, &below);
             err = below != NULL ? load_directory(load, below) : err;
-        } else if (!is_compressed_copy(dirfd(dir), name)) {
-            err = load_file(load, dirfd(dir), name);
+        } else if (!is_compressed_copy(parent, name)) {
+            err = load_file(load, parent, name);
         }
     }
     (void)closedir(dir);
