@@ -115,13 +115,12 @@ groups:
         annotations:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
           description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors. Repair the cause, or cancel the post; see docs/data.md#a-post-that-fails. The alert ends 65 minutes later."
-      # This uses the metric of posts, because a queue that has only failing reports left can sleep, and then exports no metrics.
       - alert: HardtackJobReportsStuck
-        expr: max without (instance) (max_over_time(hardtack_entity_posts_stuck{type="hardtack.jobs"}[65m])) > 0
+        expr: max without (instance, pod) (max_over_time(hardtack_jobs_report_stuck[65m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "entities keep failing to accept the outcomes of their jobs, which can hold up those of other entities"
-          description: "`hardtack entities posts hardtack.jobs --failing` names them under TO, with their queues and errors. Repair their `then` or `otherwise`; see docs/jobs.md#a-report-that-fails. The alert ends 65 minutes later."
+          summary: "{{ $labels.entity }} keeps failing to accept the outcome of a job of the queue {{ $labels.queue }}, which can hold up the outcomes for its whole type"
+          description: "`hardtack entities posts hardtack.jobs/{{ $labels.queue }} --failing` shows the errors. Repair the entity's `then` or `otherwise`; see docs/jobs.md#a-report-that-fails. The alert ends 65 minutes later."
       # A queue exports no metrics between a move and its next call, which it makes itself within a minute.
       - alert: HardtackJobsFailed
         expr: max without (instance, pod) (max_over_time(hardtack_jobs_failed[3m])) > 0

@@ -122,15 +122,16 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hardtack_entity_posts_stuck{instance="a", type="hardtack.jobs"}', values: 0 4x5}
+      - {series: 'hardtack_jobs_report_stuck{instance="a", queue="mail", entity="invoice/7"}', values: _ 1x5}
     alert_rule_test:
       - {eval_time: 2m, alertname: HardtackEntityPostsStuck, exp_alerts: []}
       - eval_time: 2m
         alertname: HardtackJobReportsStuck
         exp_alerts:
-          - exp_labels: {severity: warning, type: hardtack.jobs}
+          - exp_labels: {severity: warning, queue: mail, entity: invoice/7}
             exp_annotations:
-              summary: entities keep failing to accept the outcomes of their jobs, which can hold up those of other entities
-              description: "`hardtack entities posts hardtack.jobs --failing` names them under TO, with their queues and errors. Repair their `then` or `otherwise`; see docs/jobs.md#a-report-that-fails. The alert ends 65 minutes later."
+              summary: invoice/7 keeps failing to accept the outcome of a job of the queue mail, which can hold up the outcomes for its whole type
+              description: "`hardtack entities posts hardtack.jobs/mail --failing` shows the errors. Repair the entity's `then` or `otherwise`; see docs/jobs.md#a-report-that-fails. The alert ends 65 minutes later."
   - name: a due job without a worker raises an alert after a minute, but the restart of a worker does not
     interval: 1m
     input_series:

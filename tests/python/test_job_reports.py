@@ -118,7 +118,7 @@ class Reports(Case):
             await node.entity(Invoice, hook).submit(job, role, hook)
             await self.until_seen(node.entity(Invoice, hook), expected)
 
-    async def test_the_alert_leads_to_the_entities_that_hold_up_their_type(self):
+    async def test_the_alert_names_the_entities_that_hold_up_their_type(self):
         node = await self.start()
         queue, sound = node.entity("hardtack.jobs", "till"), node.entity(Invoice, "sound")
         BROKEN.update("abcd")
@@ -134,11 +134,20 @@ class Reports(Case):
         self.assertEqual(await sound.read(), [])
 
         rule = ALERTS.read_text().partition("alert: HardtackJobReportsStuck")[2]
-        metrics = {f"{m['name']}{{{m['labels']}}}": m["value"] for m in json.loads(await self.command("status", "--json"))["metrics"]}
-        self.assertEqual(metrics[re.search(r"hardtack_\w+\{.*?\}", rule)[0]], 4)
-        listing = await self.command(*re.search("`hardtack (.*?)`", rule)[1].split())
+
+        async def named():
+            metrics = json.loads(await self.command("status", "--json"))["metrics"]
+            return sorted(m["labels"] for m in metrics if m["name"] == re.search(r"hardtack_\w+", rule)[0])
+
+        self.assertEqual(await named(), [f'queue="till",entity="invoice/{name}"' for name in "abcd"])
+        listing = await self.command(*re.search("`hardtack (.*?)`", rule)[1].replace("{{ $labels.queue }}", "till").split())
         self.assertEqual(sorted(re.findall(r"hardtack.jobs/till .* invoice/(\w+) .*no paper", listing)), list("abcd"))
 
         BROKEN.clear()
         await self.command("entities", "again", "hardtack.jobs/till")
         await self.until_seen(sound, "48800")
+
+        async def names_nobody():
+            return await named() == []
+
+        await until(names_nobody)
