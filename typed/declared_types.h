@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* declared_types.h - the process-wide registry of the message types that a
- * program has declared for use in google.protobuf.Any.  Readers get it from
- * ht_layer_declared_types().
+ * program has declared for use in google.protobuf.Any.
  *
  * Thread: any. */
 #ifndef HTI_TYPED_DECLARED_TYPES_H
@@ -27,6 +26,9 @@ struct hti_declared_types {
     _Atomic(Hardtack__Admin__MessageType *) messages[HTI_TYPES_MAX];
     Hardtack__Admin__EnumType *enums[HTI_TYPES_MAX];
 };
+
+/* Returns the registry, which is valid until the process exits. */
+const struct hti_declared_types *hti_declared_types(void);
 
 /* Registers the first message in `types` as declared, along with the types that
  * it uses.  Does nothing if it has already been declared.  The registry keeps a
