@@ -177,6 +177,7 @@ typedef struct ht_term_reader {
     size_t at;
     ht_err err;
     uint32_t string;
+    bool is_reply;
 } ht_term_reader;
 
 /**
@@ -190,8 +191,9 @@ typedef struct ht_term_reader {
 HT_API ht_term_reader ht_term_args(const ht_msg *msg);
 /**
  * Returns a reader for the whole term in a reply, such as {ok, 15}.  The
- * reader's `err` is set to the reply's error if the call failed, or to HT_EARGS
- * if the reply is not an Erlang term.
+ * reader's `err` is set to the reply's error if the call failed, or to
+ * HT_EPROTO if the reply is not an Erlang term.  The read functions also report
+ * HT_EPROTO instead of HT_EARGS, which would say that the call has not run.
  */
 HT_API ht_term_reader ht_term_of_reply(const ht_reply *reply);
 /**
