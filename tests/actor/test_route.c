@@ -104,9 +104,9 @@ TEST(test_members_get_even_shares_on_uneven_nodes)
     }
     for (unsigned pid = 1; pid <= PIDS; pid++) {
         assert_in_range(share[pid], EACH * 7 / 10, EACH * 6 / 5);
-        squares += pow((double)share[pid] / EACH - 1, 2);
+        squares += pow((double)share[pid] / (int)EACH - 1, 2);
     }
-    CHECK(sqrt(squares / PIDS) < 0.08);
+    CHECK(sqrt(squares / (int)PIDS) < 0.08);
     /* Nodes of all versions and processors must get these. */
     for (unsigned key = 0; key < KEYS; key++) {
         sum = sum * 31 + owner("g", key).pid;
