@@ -31,6 +31,13 @@ class Clerk(hardtack.Actor):
             self.stop()
 
 
+class Quitter(hardtack.Actor):
+    @hardtack.cast
+    async def quit(self) -> None:
+        self.node.stop(self.ref)
+        await self.node.monitor(self.ref)
+
+
 class LostCasts(Case):
     async def send_notes(self, node, ref, count, is_last=False):
         """Returns once the clerk has fetched all the notes."""
@@ -62,11 +69,21 @@ class LostCasts(Case):
     async def test_an_actor_that_has_handled_all_of_its_casts(self):
         self.assertEqual(await self.stop_after_the_first_of(1), [])
 
+    async def test_casts_that_are_handled_just_before_the_end(self):
+        node = await self.node(log_level="info")
+        ref = node.spawn(Quitter())
+
+        async def ending():
+            await node.actor(ref, Quitter).quit.cast()
+            await node.monitor(ref)
+
+        self.assertEqual(await self.lost(node, ending), [])
+
     async def test_a_child_that_its_supervisor_ends(self):
         node = await self.node(log_level="info")
         supervisor = await node.supervise(hardtack.Child(Clerk, name="clerk"))
         await self.send_notes(node, await supervisor.child("clerk"), 5)
-        self.assertEqual(await self.lost(node, lambda: supervisor.remove("clerk")), [5])
+        self.assertEqual(await self.lost(node, lambda: supervisor.remove("clerk")), [4])
 
     async def test_a_stopping_node_reports_its_own_losses(self):
         node = await self.node(log_level="info", drain=0.1)
