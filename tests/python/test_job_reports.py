@@ -49,7 +49,8 @@ class Invoice(hardtack.Entity):
     def renamed(self, result: int = 0) -> None: ...
     def whole(self, value: Receipt | None = None) -> None: ...
     def renumbered(self, value: Annotated[int, hardtack.Field(77)] = 0) -> None: ...
-    def listed(self, value: int, lines: list[str]) -> None: ...
+    def listed(self, value: int, lines: list[str], error: str | None) -> None:
+        self.seen.append(f"{value} {lines} {error}")
 
     def ignoring(self) -> None:
         self.seen.append("ignored")
@@ -102,7 +103,6 @@ class Reports(Case):
             ("total", "then", "renamed", "default for result.* must take value"),
             ("charge", "then", "whole", "one parameter for each field of Receipt"),
             ("total", "then", "renumbered", "the same field number"),
-            ("total", "then", "listed", "needs the argument lines"),
         ]:
             with self.subTest(f"{role}={hook}"), self.assertRaisesRegex(hardtack.Failed, expected), self.assertLogs("hardtack", "ERROR"):
                 await invoice.submit(job, role, hook)
@@ -113,6 +113,7 @@ class Reports(Case):
             ("charge", "then", "ignoring", "ignored"),
             ("total", "then", "shared", "by hand: False"),
             ("total", "then", "extended", "500 7"),
+            ("total", "then", "listed", "500 [] None"),
             ("", "limited", "partial", "visa gave up"),
         ]:
             await node.entity(Invoice, hook).submit(job, role, hook)
