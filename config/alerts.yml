@@ -110,7 +110,7 @@ groups:
           description: "It takes no shards. HT-ENTITY-HOST in its log names both storages. Correct its connection string, or see docs/entities.md#storages to change the storage."
       # The window is 65 minutes because, after a restart or a shard move, the new host may take an hour to find a stuck post.
       - alert: HardtackEntityPostsStuck
-        expr: max without (instance) (max_over_time(hardtack_entity_posts_stuck{type!="hardtack.jobs"}[65m])) > 0
+        expr: max without (instance) (max_over_time(hardtack_entity_posts_stuck[65m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"

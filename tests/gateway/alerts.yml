@@ -118,13 +118,11 @@ tests:
       - {<<: *failed, eval_time: 20m}
       - {<<: *failed, eval_time: 21m}
       - {eval_time: 34m, alertname: HardtackJobsFailed, exp_alerts: []}
-  - name: the stuck posts of a queue raise an alert of their own
+  - name: a stuck report raises an alert that names its entity
     interval: 1m
     input_series:
-      - {series: 'hardtack_entity_posts_stuck{instance="a", type="hardtack.jobs"}', values: 0 4x5}
       - {series: 'hardtack_jobs_report_stuck{instance="a", queue="mail", entity="invoice/7"}', values: _ 1x5}
     alert_rule_test:
-      - {eval_time: 2m, alertname: HardtackEntityPostsStuck, exp_alerts: []}
       - eval_time: 2m
         alertname: HardtackJobReportsStuck
         exp_alerts:
