@@ -14,12 +14,11 @@ import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from statistics import median
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 sys.path[1:1] = [str(Path(__file__).resolve().parent.parent / folder) for folder in ("tests", "tests/system")]
 from harness import Failed, TimedOut
 
-T = TypeVar("T")
 Figures = Mapping[str, float]
 
 LIMIT_S = 120  # Only a measurement that hangs takes so long.
@@ -77,7 +76,7 @@ def processor_seconds(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def alternate(rounds: int, contestants: Mapping[str, Callable[[], T]]) -> dict[str, list[T]]:
+def alternate[T](rounds: int, contestants: Mapping[str, Callable[[], T]]) -> dict[str, list[T]]:
     """Measures the contestants in turn, because the machine's speed changes over time.  Returns the results of each."""
     results: dict[str, list[T]] = {name: [] for name in contestants}
     for _ in range(rounds):

@@ -31,7 +31,7 @@ class Block:
                 key, value = line.split(": ", 1)
                 self.values[key] = value.strip('"')
 
-    def each(self, key: str) -> list["Block"]:
+    def each(self, key: str) -> list[Block]:
         return [block for name, block in self._blocks if name == key]
 
     def text(self, *keys: str) -> str:

@@ -31,7 +31,7 @@ def compiled() -> tempfile.TemporaryDirectory[str]:
 
 
 class Erl:
-    def __init__(self, world: "World", name: str, flags: list[str]) -> None:
+    def __init__(self, world: World, name: str, flags: list[str]) -> None:
         self.name, self.full = name, name + "@" + world.host
         self.log_path = world.scene.path(name + ".erl.log")
         self.expected: list[str] = []

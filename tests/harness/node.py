@@ -149,7 +149,7 @@ class Scene:
             self.write(self.cookie, COOKIE + "\n")
         return self.cookie
 
-    def node(self, name: str, *args: object, prefix: Sequence[str] = (), program: str | None = None, **options: Any) -> "Node":
+    def node(self, name: str, *args: object, prefix: Sequence[str] = (), program: str | None = None, **options: Any) -> Node:
         node = Node(self, name)
         node.prefix, node.program = list(prefix), program or self.program
         self.nodes.append(node)

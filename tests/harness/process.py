@@ -11,11 +11,10 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from .checks import Failed, Skipped, TimedOut
 
-T = TypeVar("T")
 Command = Sequence[str | Path]
 
 LIMIT_S = 60  # Generous enough for a busy machine.  Only a failing test waits this long.
@@ -118,7 +117,7 @@ def whole_unions(compiler: str) -> list[str]:
     return [option] if run(compiler, option, "-fsyntax-only", "-xc", os.devnull).ok else []
 
 
-def until(what: str, attempt: Callable[[], T | None], limit: float = 2 * LIMIT_S, pause: float = 0.02) -> T:
+def until[T](what: str, attempt: Callable[[], T | None], limit: float = 2 * LIMIT_S, pause: float = 0.02) -> T:
     """Polls attempt() until it returns a true value, and returns that value.  Raises TimedOut after `limit` seconds."""
     deadline = time.monotonic() + limit
     while not (value := attempt()):

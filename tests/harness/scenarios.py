@@ -5,12 +5,9 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from .checks import Failed
 from .node import ROOT, Scene
-
-Function = TypeVar("Function", bound=Callable[..., object])
 
 
 @dataclass(frozen=True)
@@ -25,7 +22,7 @@ def add_scenario(module: str, scenario: Scenario) -> None:
     vars(sys.modules[module]).setdefault("_scenarios", []).append(scenario)
 
 
-def named_scenario(name: str, *arguments: object) -> Callable[[Function], Function]:
+def named_scenario[Function: Callable[..., object]](name: str, *arguments: object) -> Callable[[Function], Function]:
     """Registers a function as the scenario `name`.  It will be called with a Scene, followed by `arguments`."""
     def register(function: Function) -> Function:
         add_scenario(function.__module__, Scenario(name, lambda scene: function(scene, *arguments), function))
@@ -33,7 +30,7 @@ def named_scenario(name: str, *arguments: object) -> Callable[[Function], Functi
     return register
 
 
-def scenario(function: Function) -> Function:
+def scenario[Function: Callable[..., object]](function: Function) -> Function:
     """Registers a function as a scenario under its own name.  It will be called with a Scene."""
     return named_scenario(function.__name__)(function)
 

@@ -52,7 +52,7 @@ class Constructors(Case):
         @dataclass
         class Branch:
             depth: int = 0
-            twigs: list["Branch"] = field(default_factory=list)
+            twigs: list["Branch"] = field(default_factory=list)  # noqa: UP037
             seen: dict[str, int] = field(default_factory=dict)
             label: str | None = None
 

@@ -286,7 +286,7 @@ class Models(Case):
         class Weight(pydantic.BaseModel):
             grams: int = pydantic.Field(gt=0, alias="kilos")
             notes: list[str] = ["new"]
-            inner: "Weight | None" = None
+            inner: "Weight | None" = None  # noqa: UP037
             _cache: dict = pydantic.PrivateAttr(default_factory=dict)
             _uses: int = 3
 

@@ -26,7 +26,7 @@ class Call:
     to: str = ""
     after_ms: int = 0
     has_key: bool = False
-    repeats: "Call | None" = None  # The earlier call whose idempotency key this call has.
+    repeats: Call | None = None  # The earlier call whose idempotency key this call has.
     source: object = None  # The calls of one source must keep their order.
     sent: float = 0
     ended: float = math.inf

@@ -23,7 +23,7 @@ class Status(enum.Enum):
 class Line:
     item: str = ""
     count: int = 0
-    parts: list["Line"] = dataclasses.field(default_factory=list)
+    parts: list["Line"] = dataclasses.field(default_factory=list)  # noqa: UP037
     sent: datetime.date | None = None
 
 
