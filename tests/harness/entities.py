@@ -3,6 +3,7 @@
 import decimal
 import json
 import subprocess
+import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -11,6 +12,9 @@ from .checks import Failed, Skipped, equal
 from .node import ROOT, Node, Scene
 from .process import LIMIT_S, until
 from .store import Store
+
+# A due time that no test reaches.
+NEXT_YEAR_MS = (int(time.time()) + 365 * 86400) * 1000
 
 
 class Postgres:
