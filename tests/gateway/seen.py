@@ -184,6 +184,7 @@ def alerts(scene):
     """Every metric that the alerts ask for is there.  Each alert has a summary and a
     description, and the sections of the manual that they name exist."""
     types = exported(scene) | {"hardtack_store_postgres_up"}  # alone_scenarios.py reads this one
+    types |= {"hardtack_jobs_report_stuck"}  # test_job_reports.py reads this one
     types |= {"hardtack_certificate_expiry_time_seconds"}  # test_secure.c and test_revoke.c read this one
     with open(os.path.join(ROOT, "config", "alerts.yml"), encoding="utf-8") as file:
         rules = file.read()
