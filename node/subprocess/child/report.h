@@ -59,6 +59,9 @@ enum hti_launch_params_text {
 /* The kind of record that tells a process when its stopping node will kill it.
  * Its payload is a uint32_t, the milliseconds until then. */
 #define HTI_RECORD_TIME_LEFT 2
+/* The kind of record that asks for an HTI_REPORT_BUSY.  It has no payload. */
+#define HTI_RECORD_NAME_BUSY 3
+#define HTI_BUSY_BYTES       1024 /* the space for the names in that report */
 
 /* The reasons why a process can end. */
 enum hti_cause {
@@ -93,6 +96,8 @@ enum hti_report_kind {
     HTI_REPORT_CRASH,
     HTI_REPORT_FRAME,      /* numbers: offset; texts: function, file */
     HTI_REPORT_TERMINATED, /* no data; a signal has told it to stop */
+    /* numbers, texts: the result and the names of hti_work_name_busy(). */
+    HTI_REPORT_BUSY,
 };
 /* Indexes into the numbers of an HTI_REPORT_CRASH report. */
 enum hti_crash_number {

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "actor/registry/directory.h"
+#include "actor/run/work.h"
 #include "actor/state/thread.h"
 #include "base/data/bytes.h"
 #include "base/report/setting.h"
@@ -119,6 +120,20 @@ void hti_tell_failed(const char *why)
 {
     (void)tell(&(struct hti_report){.kind = HTI_REPORT_FAILED, .texts = {why}},
                true);
+}
+
+void hti_tell_busy(ht_node *node)
+{
+    char names[HTI_BUSY_BYTES];
+    bool holds_up_movers = hti_work_name_busy(node, names, sizeof(names));
+
+    if (names[0] != '\0') {
+        (void)tell(&(struct hti_report){.kind = HTI_REPORT_BUSY,
+                                        .count = 1,
+                                        .numbers = {holds_up_movers},
+                                        .texts = {names}},
+                   false);
+    }
 }
 
 void hti_tell_terminated(void)

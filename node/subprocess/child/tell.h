@@ -16,6 +16,8 @@ void hti_tell_joined(void);
 /* Sends a heartbeat, which includes the node's current fault, if any. */
 void hti_tell_beat(ht_node *node);
 void hti_tell_metrics(ht_node *node);
+/* Names the actors that have work, if there are any. */
+void hti_tell_busy(ht_node *node);
 void hti_tell_failed(const char *why);
 /* Reports that the process is shutting down cleanly in response to a signal. */
 void hti_tell_terminated(void);
