@@ -108,6 +108,27 @@ TEST(test_a_call_whose_answer_is_lost_in_its_crash_is_guilty)
     SAW(&a, "HT_EFAILED(SIGSEGV) ");
 }
 
+TEST(test_a_singleton_gets_the_cast_that_a_slow_subprocess_has_accepted)
+{
+    const ht_dest boss = {.global = "boss"};
+    struct pipe_process *before = scene.processes[SHOP];
+
+    (void)witness_at(&old, SHOP, NULL);
+    CHECK_OK(ht_group_join(old.node, HT_GLOBAL_SCOPE, "boss", old.ref));
+    settle();
+    CHECK_OK(ht_cast_to(node_at(BANK), &boss, "One", NULL, 0));
+    settle();
+    scene.processes[BANK]->stalled = true;
+    CHECK_OK(ht_cast_to(node_at(BANK), &boss, "Two", NULL, 0));
+    pipe_process_promote(start_next(&new, NULL));
+    run(200);
+    scene.processes[BANK]->stalled = false;
+    run(1000);
+    CHECK(before->drained);
+    SAW(&old, "One Two ");
+    pipe_process_stop(before);
+}
+
 TEST(test_messages_wait_for_the_restart)
 {
     ht_node *parent = node_at(PARENT);
