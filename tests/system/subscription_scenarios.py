@@ -2,7 +2,7 @@
 """Which of an upgrade's two processes gets the publications, and the calls to groups.  reader_plugin.c explains the words."""
 from pathlib import Path
 
-from harness import equal, named_scenario, scenario, until
+from harness import LIMIT_S, equal, named_scenario, scenario, until
 from harness.subprocesses import call, configure, in_background, outcome, running, shop
 
 
@@ -100,6 +100,7 @@ def a_singleton_that_reopens_is_told_of_its_gap(scene):
     until("the singleton is told", lambda: s.noted("gap"))
     s.await_readers(1)
     s.publish("reopened")
+    s.upgrade.wait(LIMIT_S)
     s.finish(status=1)
     equal((s.noted("gap"), s.noted("reopened")), ([s.old], [s.old]))
 
@@ -147,7 +148,6 @@ def a_plain_reader_is_told_of_no_gap_if_nothing_has_to_move(scene):
     s = Shop(scene, "plain", "3s")
     s.hold()
     s.switch()
-    s.node.logged("HT-SUBPROCESS-BUSY")
-    s.upgrade.wait()
+    s.upgrade.wait(LIMIT_S)
     s.finish(status=1)
     equal(s.noted("gap"), [])
