@@ -290,6 +290,7 @@ static int list_files(DIR *list,
         if (entry->d_type != DT_REG && entry->d_type != DT_UNKNOWN) {
             continue;
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions) */
         if (fstatat(dirfd(list), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) !=
             0) {
             if (errno != ENOENT) {
