@@ -384,12 +384,12 @@ static void start_job(ht_actor *self, struct message *m, ht_dest dest)
     }
 }
 
-/* An actor in a successor's own process reaches it directly, and so can
+/* An actor in a new singleton's own process reaches it directly, and so can
  * overtake its earlier calls, which the parent is still passing on. */
 static bool may_be_overtaken(const struct actor *a, const struct message *m)
 {
-    return is_mover(a->role) && m->from->node == a->node && !is_outside(a) &&
-           (a->named_ms == 0 || m->sent_ms <= a->named_ms);
+    return play.habits[a->role].is_singleton && m->from->node == a->node &&
+           !is_outside(a) && (a->named_ms == 0 || m->sent_ms <= a->named_ms);
 }
 
 static void check_order(struct actor *a, struct message *m)

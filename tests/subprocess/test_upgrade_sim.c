@@ -691,7 +691,9 @@ static uint64_t released_ms(const struct message *m)
  * reachable, or because a reply has overtaken it in a try that has failed.
  *
  * The new process cannot find a name that a keeper holds.  Outside of the
- * parent, a global name that changes hands briefly has two holders. */
+ * parent, a global name that changes hands briefly has two holders.  A child's
+ * successor does not get the calls that were kept for it from its own process.
+ */
 static bool may_refuse(const struct message *m)
 {
     const struct habits *h = &play.habits[m->to];
@@ -702,9 +704,11 @@ static bool may_refuse(const struct message *m)
     if (gets_casts(h) || h->moves_away || rolls_over(h)) {
         return true;
     }
+    if (!h->is_singleton && !is_outside(m->from)) {
+        return true;
+    }
     if (m->is_unsent) {
-        return h->is_singleton ? m->from->node != node_at(PARENT)
-                               : !is_outside(m->from);
+        return h->is_singleton && m->from->node != node_at(PARENT);
     }
     return (h->calls_caller || h->reports) && m->has_seen_reopening;
 }
@@ -814,13 +818,15 @@ TEST(test_an_old_process_serves_correctly_until_its_work_is_done)
 
 /* In order, these seeds have a call-back that waits behind an overtaken call, a
  * rollover that never ends, a mover that moves only because replies overtake
- * its calls, and a call that runs short of time while the timers tick. */
+ * its calls, a call that runs short of time while the timers tick, and a call
+ * to a new child that would overtake the calls that were kept for it. */
 TEST(test_seeds_with_rare_events)
 {
     CHECK(run_seed(208, false));
     CHECK(run_seed(297, false));
     CHECK(run_seed(334, false));
     CHECK(run_seed(402, false));
+    CHECK(run_seed(294, false));
 }
 
 int main(int argc, char **argv)
