@@ -320,23 +320,6 @@ static bool has_movers(const struct process *p)
     return false;
 }
 
-/* Returns whether a remote child is restarting.  If a promotion came before the
- * supervisor had confirmed the child, it would be discarded with its mailbox.
- */
-static bool is_spawning(void)
-{
-    unsigned missing = 0;
-
-    for (unsigned role = 0; role < play.movers; role++) {
-        missing += !play.habits[role].is_singleton;
-    }
-    EACH_ACTOR (a) {
-        missing -= is_mover(a->role) && !play.habits[a->role].is_singleton &&
-                   now_ms() >= a->named_ms + 2 * LAG_MS;
-    }
-    return missing != 0;
-}
-
 static void stop_process(struct process *p)
 {
     NOTE("process %td stops", p - scenario.processes);
@@ -363,7 +346,7 @@ static void manage(struct process *p)
         }
     } else if (p->pipe->promoted && !p->is_promoted) {
         note_promotion(p);
-    } else if (p->pipe->ready && !p->is_promoted && !is_spawning()) {
+    } else if (p->pipe->ready && !p->is_promoted) {
         (p->is_forced ? hti_child_process_promote
                       : hti_child_process_promote_strictly)(p->pipe->child);
     } else if (p->pipe->drained && p->node->stop.retires &&
