@@ -36,13 +36,17 @@ static bool advance(struct hti_inbox *in, struct place *at)
     return at->item != NULL;
 }
 
-/* Returns whether `earlier` is a message that `item`, a reply or signal from
- * the same sender, must not overtake.  If a call was addressed by name, we do
- * not know who sent the reply, so the reply may not overtake any message. */
+/* Returns whether `earlier` is a message that `item`, a message, reply or
+ * signal from the same sender, must not overtake.  If a call was addressed by
+ * name, we do not know who sent the reply, so the reply may not overtake any
+ * message. */
 static bool must_precede(struct hti_item *earlier, struct hti_item *item)
 {
     uint64_t sender;
 
+    if (earlier->kind == HTI_ITEM_MESSAGE && item->kind == HTI_ITEM_MESSAGE) {
+        return ht_ref_equal(hti_msg_of(earlier)->from, hti_msg_of(item)->from);
+    }
     if (earlier->kind != HTI_ITEM_MESSAGE ||
         (item->kind != HTI_ITEM_REPLY && item->kind != HTI_ITEM_SIGNAL)) {
         return false;

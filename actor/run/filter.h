@@ -29,8 +29,8 @@ static inline struct hti_filter *hti_filter_of(const ht_actor *actor)
 
 /* Removes and returns the oldest item that passes() accepts, or returns NULL if
  * there is none.  If `passes` is NULL, no item is accepted.  With in_order, a
- * reply or an exit notification may not overtake earlier messages from the same
- * sender; the oldest of those messages is returned instead. */
+ * message, reply or exit notification may not overtake earlier messages from
+ * the same sender; the oldest of those messages is returned instead. */
 struct hti_item *hti_filter_take(ht_actor *actor,
                                  bool (*passes)(const ht_actor *actor,
                                                 struct hti_item *item),
