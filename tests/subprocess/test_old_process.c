@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_old_process.c - how a replaced process serves beside a long job, one
+ * case at a time.  See subprocess/parent/closing.c for the terms. */
+#include "subprocess/parent/state.h"
+#include "tests/subprocess/scene.h"
+
+#define DRAIN_MS 4000
+#define TICK_MS  100
+
+static struct pipe_process *old;
+static struct witness worker, caller, desk;
+static unsigned ticks;
+
+static int setup(void **)
+{
+    scene_start(1);
+    old = scene.processes[SHOP];
+    old->child->config.drain_ms = DRAIN_MS;
+    (void)witness_at(&worker, SHOP, NULL);
+    (void)witness_at(&caller, PARENT, NULL);
+    (void)witness_at(&desk, PARENT, "desk");
+    ticks = 0;
+    return 0;
+}
+
+static int teardown(void **)
+{
+    pipe_process_stop(old);
+    run(5000); /* A keeper waits this long for a successor. */
+    scene_stop();
+    return 0;
+}
+
+static void start_next(void)
+{
+    struct pipe_process *p =
+        pipe_process_start(scene.parent, scene.subprocesses[SHOP]);
+
+    scene.processes[SHOP] = p;
+    hti_uplink_ready(p->node);
+    settle();
+    hti_child_process_promote_strictly(p->child);
+    settle();
+}
+
+/* The job is a call that no message has caused, like that of a timer. */
+static void start_job(void)
+{
+    (void)call(&worker, ht_find(worker.node, "desk"), "Keep", HT_INFINITE);
+    settle();
+}
+
+static void finish_job(void)
+{
+    CHECK(!old->drained);
+    AS(&desk, CHECK_OK(ht_reply_ok(self, desk.kept, NULL, 0)));
+    run(DRAIN_MS);
+    CHECK(old->drained);
+}
+
+static ht_err tick(ht_actor *, const ht_event *)
+{
+    ticks++;
+    return HT_OK;
+}
+
+static ht_err wind(ht_actor *self, void *)
+{
+    return ht_timer_start(self, TICK_MS, TICK_MS, NULL, NULL);
+}
+
+static void start_clock(void)
+{
+    static const ht_behavior clock = {.init = wind, .on_event = tick};
+
+    CHECK_OK(ht_spawn(old->node, &(ht_actor_spec){.behavior = &clock}, NULL));
+}
+
+static unsigned ticks_within(uint64_t ms)
+{
+    ticks = 0;
+    run(ms);
+    return ticks;
+}
+
+/* A job may depend on the ticks of another actor. */
+TEST(test_timers_tick_again_in_a_process_that_stays)
+{
+    start_clock();
+    start_job();
+    start_next();
+    run(DRAIN_MS);
+    CHECK(ticks_within(DRAIN_MS / 2) > 10);
+    finish_job();
+}
+
+CHECK_MAIN(setup, teardown)
