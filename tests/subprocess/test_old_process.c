@@ -83,6 +83,24 @@ static unsigned ticks_within(uint64_t ms)
     return ticks;
 }
 
+/* Returns the singleton's ref in the parent. */
+static ht_ref start_singleton(struct witness *w, const char *name)
+{
+    (void)witness_at(w, SHOP, NULL);
+    CHECK_OK(ht_group_join(w->node, HT_GLOBAL_SCOPE, name, w->ref));
+    settle();
+    return ref_for(caller.node, w);
+}
+
+static ht_ref start_singleton_with_casts(struct witness *w, const char *name)
+{
+    const ht_ref ref = start_singleton(w, name);
+
+    CHECK_OK(ht_cast(caller.node, ref, "Note", NULL, 0));
+    settle();
+    return ref;
+}
+
 /* A job may depend on the ticks of another actor. */
 TEST(test_timers_tick_again_in_a_process_that_stays)
 {
@@ -91,6 +109,20 @@ TEST(test_timers_tick_again_in_a_process_that_stays)
     start_next();
     run(DRAIN_MS);
     CHECK(ticks_within(DRAIN_MS / 2) > 10);
+    finish_job();
+}
+
+TEST(test_a_withdrawn_mover_refuses_a_call_to_its_ref)
+{
+    static struct witness scribe;
+    const ht_ref to = start_singleton_with_casts(&scribe, "scribe");
+
+    start_job();
+    start_next();
+    run(DRAIN_MS / 2 + 100);
+    (void)call(&caller, to, "Echo", 900);
+    run(1000);
+    SAW(&caller, "HT_ENOPROC() ");
     finish_job();
 }
 
