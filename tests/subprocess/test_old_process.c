@@ -112,6 +112,21 @@ TEST(test_timers_tick_again_in_a_process_that_stays)
     finish_job();
 }
 
+TEST(test_a_call_does_not_time_out_because_another_mover_gets_casts)
+{
+    static struct witness boss, scribe;
+    const ht_ref to = start_singleton(&boss, "boss");
+
+    (void)start_singleton_with_casts(&scribe, "scribe");
+    start_job();
+    start_next();
+    run(DRAIN_MS / 2 + 100);
+    (void)call(&caller, to, "Echo", 900);
+    run(1000);
+    SAW(&caller, "HT_OK(hi) ");
+    finish_job();
+}
+
 TEST(test_a_withdrawn_mover_refuses_a_call_to_its_ref)
 {
     static struct witness scribe;

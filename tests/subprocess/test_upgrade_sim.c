@@ -707,8 +707,7 @@ static void check_message(const struct message *m)
                "message %u fails with %s", id, ht_errname(m->err));
         return;
     }
-    /* Without tries, the movers stay closed for the second half of `drain`. */
-    EXPECT(play.may_cut || has_casts() ||
+    EXPECT(play.may_cut ||
                released_ms(m) < m->sent_ms + play.timeout_ms * 5 / 6 + LAG_MS,
            "call %u is held for too long", id);
 }
