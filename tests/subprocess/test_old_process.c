@@ -127,6 +127,18 @@ TEST(test_a_call_does_not_time_out_because_another_mover_gets_casts)
     finish_job();
 }
 
+TEST(test_timers_tick_for_as_long_as_a_mover_is_open)
+{
+    static struct witness scribe;
+
+    (void)start_singleton_with_casts(&scribe, "scribe");
+    start_clock();
+    start_job();
+    start_next();
+    CHECK(ticks_within(DRAIN_MS / 2) > 15);
+    finish_job();
+}
+
 TEST(test_a_withdrawn_mover_refuses_a_call_to_its_ref)
 {
     static struct witness scribe;
