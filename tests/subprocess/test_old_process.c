@@ -139,6 +139,26 @@ TEST(test_timers_tick_for_as_long_as_a_mover_is_open)
     finish_job();
 }
 
+TEST(test_a_restarted_process_reaches_the_old_singleton)
+{
+    static struct witness boss, client;
+
+    (void)start_singleton_with_casts(&boss, "boss");
+    start_job();
+    start_next();
+    pipe_process_crash(scene.processes[SHOP],
+                       &(struct hti_child_process_end){
+                           .why = {HT_EXIT_FAILED, "crash"}, .restarts = true});
+    start_next();
+    (void)witness_at(&client, SHOP, NULL);
+    AS(&client,
+       CHECK_OK(ht_ask_async(self, &(ht_dest){.global = "boss"}, "Echo", NULL,
+                             0, note_reply, NULL, NULL)));
+    run(100);
+    SAW(&client, "HT_OK() ");
+    finish_job();
+}
+
 TEST(test_a_withdrawn_mover_refuses_a_call_to_its_ref)
 {
     static struct witness scribe;
