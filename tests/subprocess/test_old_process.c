@@ -173,4 +173,25 @@ TEST(test_a_withdrawn_mover_refuses_a_call_to_its_ref)
     finish_job();
 }
 
+TEST(test_a_mover_reopens_if_a_long_job_starts_at_the_last_moment)
+{
+    static struct witness boss;
+    const ht_ref to = start_singleton(&boss, "boss");
+
+    start_next();
+    while (!old->child->closing.is_sealed) {
+        if (!pipe_process_up(old, SIZE_MAX) &&
+            !pipe_process_down(old, SIZE_MAX) && !pipe_process_turn(old, 1)) {
+            pipe_run(scene.world, 1);
+        }
+    }
+    CHECK(!old->drained);
+    start_job();
+    run(DRAIN_MS + 100);
+    (void)call(&caller, to, "Echo", 900);
+    run(1000);
+    SAW(&caller, "HT_OK(hi) ");
+    finish_job();
+}
+
 CHECK_MAIN(setup, teardown)
