@@ -32,6 +32,7 @@
  * groups or is moved to another process. */
 static inline bool hti_marks_guests(const char *scope)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is a key */
     return strcmp(scope, HTI_SCOPE_GUESTS) == 0;
 }
 
