@@ -47,6 +47,10 @@ static bool must_precede(struct hti_item *earlier, struct hti_item *item)
     if (earlier->kind == HTI_ITEM_MESSAGE && item->kind == HTI_ITEM_MESSAGE) {
         return ht_ref_equal(hti_msg_of(earlier)->from, hti_msg_of(item)->from);
     }
+    /* A function has no sender, but can come only from this process. */
+    if (earlier->kind == HTI_ITEM_MESSAGE && item->kind == HTI_ITEM_RUN) {
+        return hti_msg_of(earlier)->via == 0;
+    }
     if (earlier->kind != HTI_ITEM_MESSAGE ||
         (item->kind != HTI_ITEM_REPLY && item->kind != HTI_ITEM_SIGNAL)) {
         return false;
