@@ -137,7 +137,7 @@ static void on_broken(void *arg, ht_err err, const char *why)
 static struct hti_child_process *attach(void)
 {
     static const struct hti_child_process_ops ops = {
-        nothing, on_promoted, nothing, on_broken, nothing, NULL};
+        nothing, on_promoted, nothing, on_broken, nothing};
     const struct hti_child_process_config config = {.ops = &ops,
                                                     .finish = nothing};
     struct hti_child_process *attached;
