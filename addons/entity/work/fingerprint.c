@@ -8,6 +8,7 @@
 #include "addons/entity/schema/stamp.h"
 #include "base/data/table.h"
 #include "proto/pb.h"
+#include "typed/service_name.h"
 
 /* The number of nested messages in which the order of fields is ignored. */
 #define DEPTH_MAX 8
@@ -80,7 +81,8 @@ static bool find_message(ht_bytes args, ht_bytes *ret_message)
         return false;
     }
     in.p += 8;
-    return hti_pb_len(&in, ret_message) && in.p == in.end;
+    return hti_pb_len(&in, ret_message) &&
+           (in.p == in.end || hti_service_named(args).len > 0);
 }
 
 uint32_t hte_fingerprint(const char *method, ht_bytes args)

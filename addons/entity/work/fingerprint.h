@@ -14,8 +14,8 @@
  *
  * The fingerprint is the low 32 bits of H(method, D), with the lowest bit set.
  * If the arguments are one protobuf message (typed/service_codec.h), D is the
- * digest of that message.  Otherwise D is H(arguments, 0), or 0 if they are
- * empty.
+ * digest of that message, without the service's name, which a client may omit.
+ * Otherwise D is H(arguments, 0), or 0 if they are empty.
  *
  * The digest of some bytes is H(bytes, 0) if they are not a sequence of whole
  * protobuf fields without groups, or if they are not empty and are nested in
