@@ -14,9 +14,8 @@ static unsigned rings;
 
 static ht_err post(ht_actor *self, uint64_t after_ms, uint64_t every_ms)
 {
-    return ht_entity_post(self, &(ht_entity_message){.method = "Ring",
-                                                     .after_ms = after_ms,
-                                                     .every_ms = every_ms});
+    return ht_entity_post(&(ht_entity_message){
+        .method = "Ring", .after_ms = after_ms, .every_ms = every_ms});
 }
 
 static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
