@@ -8,7 +8,7 @@ struct Calculator {
     void div(const Calc__Operands &in, ht::reply<Calc__Result> reply)
     {
         if (in.b == 0)
-            throw ht::error(HT_EARGS, "division by zero");
+            throw ht::error(HT_EREFUSED, "division by zero");
         Calc__Result out = CALC__RESULT__INIT;
         out.value = in.a / in.b;
         reply(out);
