@@ -134,6 +134,31 @@ groups:
         annotations:
           summary: "a due job of the queue {{ $labels.queue }} has waited a minute without a worker"
           description: "Start a worker. If one runs, look for HT-JOB-UNSERVED in its log, and for a misspelt queue in `hardtack jobs`."
+      - alert: HardtackJobsLate
+        expr: max without (instance, pod) (hardtack_jobs_oldest_due_seconds >= 900 and hardtack_jobs_slots > 0 and hardtack_jobs_paused == 0)
+        labels: {severity: warning}
+        annotations:
+          summary: "a due job of the queue {{ $labels.queue }} has waited 15 minutes, although the queue has workers"
+          description: "`hardtack jobs ls {{ $labels.queue }} --pending` shows what runs and what waits. Add workers or slots, or cancel the jobs that hang."
+      - alert: HardtackJobsPaused
+        expr: max without (instance, pod) (last_over_time(hardtack_jobs_paused[3m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "the queue {{ $labels.queue }} has been paused for an hour"
+          description: "None of its jobs starts until you run `hardtack jobs resume {{ $labels.queue }}`."
+      - alert: HardtackJobLaneHeldUp
+        expr: max without (instance, pod) (max_over_time(hardtack_jobs_held_up_seconds[3m]) >= 3600 unless max_over_time(hardtack_jobs_paused[3m]) > 0)
+        labels: {severity: warning}
+        annotations:
+          summary: "one job has held up an ordered lane of the queue {{ $labels.queue }} for an hour"
+          description: "`hardtack jobs lanes {{ $labels.queue }}` shows which lanes are held up, and `hardtack jobs ls {{ $labels.queue }} --lane LANE` shows the job with its error. Repair the cause, or cancel the job. The alert ends three minutes later."
+      - alert: HardtackJobRowsDamaged
+        expr: max without (instance, pod) (max_over_time(hardtack_jobs_damaged[3m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "the queue {{ $labels.queue }} has found damaged rows, so jobs may be lost and a lane may be waiting"
+          description: "HT-JOB-DAMAGED in the log names each row, and says what has happened to it. Remove a damaged pending job with `hardtack jobs cancel {{ $labels.queue }} --place PLACE`, and check the storage."
       # The second term catches a supervisor that gave up before the first scrape.
       # A single burst of restarts, as when one node is upgraded, is too short to trigger the alert.
       # A rolling upgrade can trigger it, if it keeps causing restarts for more than about two minutes.

@@ -145,3 +145,72 @@ tests:
               summary: a due job of the queue mial has waited a minute without a worker
               description: Start a worker. If one runs, look for HT-JOB-UNSERVED in its log, and for a misspelt queue in `hardtack jobs`.
       - {eval_time: 5m, alertname: HardtackJobsWithoutWorker, exp_alerts: []}
+  - name: a late job raises an alert, unless its queue is paused or has no workers
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_jobs_oldest_due_seconds{instance="a", queue="mail"}', values: 0+60x20 0x5}
+      - {series: 'hardtack_jobs_slots{instance="a", queue="mail"}', values: 4x30}
+      - {series: 'hardtack_jobs_paused{instance="a", queue="mail"}', values: 0x30}
+      - {series: 'hardtack_jobs_oldest_due_seconds{instance="a", queue="paused"}', values: 0+60x30}
+      - {series: 'hardtack_jobs_slots{instance="a", queue="paused"}', values: 4x30}
+      - {series: 'hardtack_jobs_paused{instance="a", queue="paused"}', values: 1x30}
+      - {series: 'hardtack_jobs_oldest_due_seconds{instance="a", queue="unserved"}', values: 0+60x30}
+      - {series: 'hardtack_jobs_slots{instance="a", queue="unserved"}', values: 0x30}
+      - {series: 'hardtack_jobs_paused{instance="a", queue="unserved"}', values: 0x30}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: HardtackJobsLate, exp_alerts: []}
+      - eval_time: 15m
+        alertname: HardtackJobsLate
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations:
+              summary: a due job of the queue mail has waited 15 minutes, although the queue has workers
+              description: "`hardtack jobs ls mail --pending` shows what runs and what waits. Add workers or slots, or cancel the jobs that hang."
+      - {eval_time: 22m, alertname: HardtackJobsLate, exp_alerts: []}
+  - name: a pause raises an alert after an hour, even if the queue moves meanwhile
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_jobs_paused{instance="a", queue="mail"}', values: 1x29 stale}
+      - {series: 'hardtack_jobs_paused{instance="b", queue="mail"}', values: _x32 1x37 0x9}
+      - {series: 'hardtack_jobs_paused{instance="b", queue="video"}', values: 1x50 0x30}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: HardtackJobsPaused, exp_alerts: []}
+      - eval_time: 61m
+        alertname: HardtackJobsPaused
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations:
+              summary: the queue mail has been paused for an hour
+              description: None of its jobs starts until you run `hardtack jobs resume mail`.
+      - {eval_time: 72m, alertname: HardtackJobsPaused, exp_alerts: []}
+  - name: a lane that is held up for an hour raises an alert, unless its queue is paused
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_jobs_held_up_seconds{instance="a", queue="hooks"}', values: 0+60x65 0x9}
+      - {series: 'hardtack_jobs_paused{instance="a", queue="hooks"}', values: 0x80}
+      - {series: 'hardtack_jobs_held_up_seconds{instance="a", queue="paused"}', values: 0+60x80}
+      - {series: 'hardtack_jobs_paused{instance="a", queue="paused"}', values: 1x80}
+    alert_rule_test:
+      - {eval_time: 59m, alertname: HardtackJobLaneHeldUp, exp_alerts: []}
+      - eval_time: 60m
+        alertname: HardtackJobLaneHeldUp
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: hooks}
+            exp_annotations:
+              summary: one job has held up an ordered lane of the queue hooks for an hour
+              description: "`hardtack jobs lanes hooks` shows which lanes are held up, and `hardtack jobs ls hooks --lane LANE` shows the job with its error. Repair the cause, or cancel the job. The alert ends three minutes later."
+      - {eval_time: 70m, alertname: HardtackJobLaneHeldUp, exp_alerts: []}
+  - name: a damaged row raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_jobs_damaged{instance="a", queue="mail"}', values: 0 0 1x5 0x9}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: HardtackJobRowsDamaged, exp_alerts: []}
+      - eval_time: 2m
+        alertname: HardtackJobRowsDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, queue: mail}
+            exp_annotations:
+              summary: the queue mail has found damaged rows, so jobs may be lost and a lane may be waiting
+              description: "HT-JOB-DAMAGED in the log names each row, and says what has happened to it. Remove a damaged pending job with `hardtack jobs cancel mail --place PLACE`, and check the storage."
+      - {eval_time: 12m, alertname: HardtackJobRowsDamaged, exp_alerts: []}

@@ -49,6 +49,7 @@ void hte_jobs_unschedule(struct queue *q, uint32_t level, struct position is)
 
     hte_jobs_delete_row(q, hte_jobs_place(level, is, place));
     state->pending -= state->pending > 0;
+    hte_damaged_remove(q, is.ticket);
 }
 
 Job *hte_jobs_recall(struct queue *q, struct entry *e)
