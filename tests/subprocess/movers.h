@@ -102,7 +102,6 @@ static struct {
     bool overlaps; /* each process's client always has a job in its worker */
     bool flows;    /* the clients send and publish */
     bool may_cut;  /* an upgrade has been forced */
-    uint64_t switched_ms;    /* the time of the latest promotion */
     struct actor *publisher; /* the client that publishes */
 
     struct actor actors[ACTORS_MAX];
@@ -198,23 +197,14 @@ static void publish(struct actor *a)
     (void)!ht_cast_to(a->node, &news, "News", &id, sizeof(id));
 }
 
-/* Another process or node learns of a switch one membership at a time, so it
- * briefly sees both listeners. */
-static bool may_reach_both(const struct publication *p, unsigned role)
-{
-    return role == LISTENER && p->from->node != node_at(PARENT) &&
-           p->sent_ms + LAG_MS >= play.switched_ms &&
-           p->sent_ms < play.switched_ms + LAG_MS;
-}
-
 static void hear(struct actor *a, uint32_t id)
 {
     struct publication *p = &publications[id];
     uint32_t *next = &a->next[index_of(p->from)];
 
     NOTE("%s %u hears %u", names[a->role], index_of(a), id);
-    EXPECT(!p->is_heard[a->role] || may_reach_both(p, a->role),
-           "publication %u reaches two of %s", id, names[a->role]);
+    EXPECT(!p->is_heard[a->role], "publication %u reaches two of %s", id,
+           names[a->role]);
     EXPECT(*next == 0 || *next == p->number,
            "%s is not told that it has missed a publication before %u",
            names[a->role], id);

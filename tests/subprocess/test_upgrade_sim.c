@@ -251,7 +251,6 @@ static void note_promotion(struct process *p)
         }
     }
     play.may_cut |= p->is_forced;
-    play.switched_ms = now_ms();
     scenario.current->replaced_ms = scenario.current != p ? now_ms() : 0;
     scenario.current = p;
     (void)start_client(p->node);
