@@ -374,21 +374,13 @@ static void start_job(ht_actor *self, struct message *m, ht_dest dest)
     }
 }
 
-/* An actor in a new singleton's own process reaches it directly, and so can
- * overtake its earlier calls, which the parent is still passing on. */
-static bool may_be_overtaken(const struct actor *a, const struct message *m)
-{
-    return play.habits[a->role].is_singleton && m->from->node == a->node &&
-           !is_outside(a) && (a->named_ms == 0 || m->sent_ms <= a->named_ms);
-}
-
 static void check_order(struct actor *a, struct message *m)
 {
     const unsigned from = index_of(m->from);
     const uint32_t id = id_of(m);
 
     EXPECT(m->handled_ms == 0, "message %u is handled twice", id);
-    EXPECT(id >= play.floor[a->role][from] || may_be_overtaken(a, m),
+    EXPECT(id >= play.floor[a->role][from],
            "%s gets message %u after a later one", names[a->role], id);
     EXPECT(id >= a->floor[from], "%s gets message %u after a later reply",
            names[a->role], id);

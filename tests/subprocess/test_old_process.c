@@ -194,4 +194,33 @@ TEST(test_a_mover_reopens_if_a_long_job_starts_at_the_last_moment)
     finish_job();
 }
 
+/* The client finds the successor as soon as the parent has removed the keeper,
+ * which is before the keeper passes on its calls. */
+TEST(test_the_new_process_cannot_overtake_its_held_call_to_a_singleton)
+{
+    static const ht_dest to = {.global = "boss"};
+    static struct witness boss, successor, client;
+    struct pipe_process *next;
+
+    (void)start_singleton(&boss, "boss");
+    start_next();
+    next = scene.processes[SHOP];
+    run(1000);
+    CHECK(old->drained);
+    (void)witness_at(&client, SHOP, NULL);
+    (void)witness_at(&successor, SHOP, NULL);
+    AS(&client, CHECK_OK(ht_ask_async(self, &to, "First", NULL, 0, note_reply,
+                                      NULL, NULL)));
+    AS(&caller, CHECK_OK(ht_ask_async(self, &to, "Other", NULL, 0, note_reply,
+                                      NULL, NULL)));
+    settle();
+    CHECK_OK(ht_group_join(next->node, HT_GLOBAL_SCOPE, "boss", successor.ref));
+    CHECK(pipe_process_up(next, SIZE_MAX) && pipe_process_down(next, SIZE_MAX));
+    AS(&client, CHECK_OK(ht_cast_to(next->node, &to, "Second", NULL, 0)));
+    run(100);
+    SAW(&successor, "Second Other ");
+    SAW(&client, "HT_ENOPROC() ");
+    SAW(&caller, "HT_OK() ");
+}
+
 CHECK_MAIN(setup, teardown)

@@ -65,7 +65,7 @@ struct process {
     uint64_t closed_ms;                /* when it was last seen closed */
     uint64_t caught_up_ms; /* when it last had nothing left to read or do */
     unsigned stalls; /* a bit for each kind of progress that it is not making */
-    uint64_t sealed_ms; /* 0 until its movers can no longer reopen */
+    uint64_t sealed_ms; /* when it was sealed, or 0 if it is not */
 };
 
 /* Stands in for the store, which lets only one instance have a global name. */
@@ -403,8 +403,8 @@ static void observe(struct process *p)
     if (c->step != HTI_CLOSING_OPEN) {
         p->closed_ms = now_ms();
     }
-    if (c->is_sealed && p->sealed_ms == 0) {
-        p->sealed_ms = now_ms();
+    if (c->is_sealed != (p->sealed_ms != 0)) {
+        p->sealed_ms = c->is_sealed ? now_ms() : 0;
     }
     if (p->deadline_ms != 0 && !is_finishing && !p->stays) {
         NOTE("process %td stays", p - scenario.processes);
@@ -673,7 +673,7 @@ static uint64_t released_ms(const struct message *m)
  * reachable, or because a reply has overtaken it in a try that has failed.
  *
  * The new process cannot find a name that a keeper holds.  Outside of the
- * parent, a global name that changes hands briefly has two holders.  A child's
+ * parent, a global name that changes hands briefly has two holders.  A mover's
  * successor does not get the calls that were kept for it from its own process.
  */
 static bool may_refuse(const struct message *m)
@@ -686,7 +686,8 @@ static bool may_refuse(const struct message *m)
     if (gets_casts(h) || h->moves_away || rolls_over(h)) {
         return true;
     }
-    if (!h->is_singleton && !is_outside(m->from)) {
+    if (!is_outside(m->from) &&
+        (!h->is_singleton || released_ms(m) <= m->answered_ms)) {
         return true;
     }
     if (m->is_unsent) {
