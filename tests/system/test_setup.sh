@@ -81,3 +81,8 @@ setup >log 2>&1 || fail "another flavour of libcurl stops the setup"
 mv installed/libcurl4 installed/libcurl4t64
 setup >log 2>&1 || fail "libcurl4t64 stops the setup"
 ! grep -q installing log || fail "libcurl4t64 was not accepted"
+
+[ -e installed/tzdata ] || fail "the time zones were not installed"
+mv installed/libglib2.0-0 installed/libglib2.0-0t64
+setup >log 2>&1 || fail "libglib2.0-0t64 stops the setup"
+! grep -q installing log || fail "libglib2.0-0t64 was not accepted"
