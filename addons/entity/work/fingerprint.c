@@ -7,8 +7,8 @@
 
 #include "addons/entity/schema/stamp.h"
 #include "base/data/table.h"
+#include "base/text/service_mark.h"
 #include "proto/pb.h"
-#include "typed/service_name.h"
 
 /* The number of nested messages in which the order of fields is ignored. */
 #define DEPTH_MAX 8
@@ -71,25 +71,12 @@ static uint64_t digest_of(ht_bytes rest, unsigned depth)
     return sum;
 }
 
-/* Finds the protobuf message in a service's request.  Returns false if the
- * arguments have another format. */
-static bool find_message(ht_bytes args, ht_bytes *ret_message)
-{
-    struct hti_pb_in in = hti_pb_open(args);
-
-    if (args.len < 8 || hti_get_be(args.data, 8) != args.len - 8) {
-        return false;
-    }
-    in.p += 8;
-    return hti_pb_len(&in, ret_message) &&
-           (in.p == in.end || hti_service_named(args).len > 0);
-}
-
 uint32_t hte_fingerprint(const char *method, ht_bytes args)
 {
-    ht_bytes message;
-    const uint64_t digest =
-        find_message(args, &message) ? digest_of(message, 0) : hash_of(args);
+    struct hti_request_parts parts;
+    const uint64_t digest = hti_request_split(args, &parts)
+                                ? digest_of(parts.message, 0)
+                                : hash_of(args);
 
     return (uint32_t)hti_hash_stable(method, strlen(method), digest) | 1;
 }
