@@ -117,9 +117,15 @@ static void put_rpc_attributes(struct hti_bytes *out, const ht_span *span)
     }
 }
 
+/* A refusal is the answer of a handler that has worked. */
+static bool has_failed(const ht_span *span)
+{
+    return span->result != HT_OK && span->result != HT_EREFUSED;
+}
+
 static void put_attributes(struct hti_bytes *out, const ht_span *span)
 {
-    bool lacks_error = span->result != HT_OK;
+    bool lacks_error = has_failed(span);
 
     put(out, ",\"attributes\":[");
     if (span->kind != HTI_SPAN_OWN) {
@@ -162,7 +168,7 @@ put_span(struct hti_bytes *out, const ht_span *span, uint64_t offset)
              (unsigned long long)span->end_ns + offset);
     put(out, numbers);
     put_attributes(out, span);
-    if (span->result != HT_OK) {
+    if (has_failed(span)) {
         put_text(out, ",\"status\":{\"code\":2,\"message\":",
                  ht_errname(span->result));
         put(out, "}");

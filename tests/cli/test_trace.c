@@ -540,4 +540,27 @@ TEST(test_a_full_batch_leaves_the_rest_queued)
     ht_sim_test(&config, 1, overfill_a_batch);
 }
 
+static void export_a_refusal(ht_sim *cluster, void *)
+{
+    const char *id;
+    json_t *span;
+
+    sim = cluster;
+    exported = json_object();
+    ht_span_end(ht_span_begin(ht_sim_node(sim, 0), "refused"), HT_EREFUSED);
+    ht_span_end(ht_span_begin(ht_sim_node(sim, 0), "failed"), HT_EFAILED);
+    HT_SIM_CHECK(sim, export_batch(0) == 2);
+    json_object_foreach(exported, id, span)
+    {
+        HT_SIM_CHECK(sim, (json_object_get(span, "status") != NULL) ==
+                              (strcmp(text_of(span, "name"), "failed") == 0));
+    }
+    json_decref(exported);
+}
+
+TEST(test_a_refusal_marks_no_span_as_failed)
+{
+    ht_sim_test(&config, 1, export_a_refusal);
+}
+
 CHECK_MAIN(NULL, NULL)
