@@ -52,6 +52,16 @@ void hte_jobs_unschedule(struct queue *q, uint32_t level, struct position is)
     hte_damaged_remove(q, is.ticket);
 }
 
+void hte_jobs_postpone(struct queue *q, struct entry *e)
+{
+    struct level *level = e->level;
+    struct position is = e->is;
+
+    hte_jobs_unschedule(q, level->number, is);
+    is.time_ms = hte_jobs_new_position(q, e->job->due_ms).time_ms;
+    schedule_at(q, hte_level_take(e), level, is);
+}
+
 Job *hte_jobs_recall(struct queue *q, struct entry *e)
 {
     hte_jobs_unschedule(q, e->level->number, e->is);
