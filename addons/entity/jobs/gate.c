@@ -7,7 +7,7 @@
 /* The number of jobs at the gate whose lanes are read ahead. */
 #define GATE_AHEAD 256
 
-bool hte_gate_open(struct queue *q)
+bool hte_gate_open(struct queue *q, size_t reserve)
 {
     struct level *gate = &q->levels[HTE_GATE];
     uint64_t clock_ms = gate->count > 0 ? hte_jobs_clock(q) : 0;
@@ -16,7 +16,7 @@ bool hte_gate_open(struct queue *q)
 
     while ((e = hte_level_first(gate)) != NULL && e->is.time_ms <= clock_ms &&
            (e->job->lane == NULL || (e->lane != NULL && e->lane->is_known)) &&
-           hte_jobs_may_move(q)) {
+           hte_jobs_may_move(q) && hte_jobs_has_room_after(q, reserve)) {
         struct lane *lane = e->lane;
         Job *job;
 
