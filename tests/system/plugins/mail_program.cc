@@ -20,6 +20,10 @@ struct Mailer {
         if (std::string(in.to) == "flaky" && out.attempt == 1) {
             throw std::runtime_error("the line is busy");
         }
+        if (std::string(in.to) == "sleepy" && out.attempt < 3) {
+            ht_job_snooze(reply.release(), 10);
+            return;
+        }
         reply(out);
     }
 };
@@ -33,6 +37,8 @@ struct PostOffice {
 
         job.queue = "mail";
         job.key = in.to;
+        job.lane = "letters";
+        job.ordered = true;
         ht::check(mail__mailer__send__enqueue_wait(node, &job, &in));
         ht::check(mail__mailer__send__result_wait(node, &job, 60000, &result));
         reply(*ht::message<Mail__Sent>(result));
