@@ -117,7 +117,7 @@ class Manual(Case):
 
     def test_every_program_is_run(self):
         self.assertEqual(len(PROGRAMS), PAGE.count("```python"))
-        names = "counter ask motd workers supervised squares fleet typed door"
+        names = "counter ask motd workers supervised squares fleet bank typed door"
         self.assertEqual(set(PROGRAMS), {f"{name}.py" for name in names.split()})
 
     async def test_the_counter_and_its_callers(self):
@@ -144,6 +144,9 @@ class Manual(Case):
         expected = "record something first\n3.0\n[2.0, 6.0]\n{'value': 3.0}\n"
         self.assertEqual(await self.python(self.write("workers.py")), expected)
         self.assertIn("rpc Record(", await self.python("-m", "hardtack", "proto", "workers"))
+
+    async def test_the_bank(self):
+        self.assertEqual(await self.python(self.write("bank.py")), "insufficient funds\n" + "7 left after 2 attempts\n" * 2)
 
     async def test_supervision_and_kinds(self):
         self.assertIn("255 in call 1", (await self.python(self.write("supervised.py"))).splitlines())
