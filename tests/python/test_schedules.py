@@ -4,12 +4,34 @@
 import asyncio
 import datetime
 import itertools
+import sys
 import zoneinfo
 
 import hardtack
-from support import Case
+from support import BUILD, Case, folder, until
 
 DAY = datetime.timedelta(days=1)
+PROGRAM = """
+import asyncio, pathlib, hardtack
+
+class Reporter(hardtack.Actor):
+    runs = 0
+
+    @hardtack.cron("0 0 * * *")
+    async def report(self) -> None:
+        await asyncio.sleep(0.001)
+        Reporter.runs += 1
+
+async def main():
+    async with hardtack.Node() as node:
+        node.host_jobs()
+        node.work("q", Reporter())
+        await node.advance(days=30)
+        pathlib.Path(__file__).with_name(f"{Reporter.runs} runs").touch()
+        await node.serve()
+
+asyncio.run(main())
+"""
 
 
 class Reporter(hardtack.Actor):
@@ -102,6 +124,12 @@ class Schedules(Case):
         await node.entity("hardtack.jobs", "q").Resume()
         await node.advance(days=1)
         self.assertEqual(len(reporter.nights), 2)
+
+    async def test_a_subprocess_can_advance_through_its_own_schedule(self):
+        program = folder() / "program.py"
+        program.write_text(f"import sys\nsys.path.insert(0, {str(BUILD / 'python')!r})" + PROGRAM)
+        await self.node(entities_alone=True, subprocess={"py": {"program": sys.executable, "args": program}})
+        self.assertEqual(await until(lambda: [path.name for path in program.parent.glob("* runs")]), ["30 runs"])
 
     async def test_only_a_worker_can_have_schedules(self):
         class Timed(hardtack.Entity):
