@@ -23,6 +23,7 @@ export default {
       [/lab.Reading.key must be a string/, lamp.read({ key: 1 })],
       [/values must be a plain object/, lamp.desire({ values: [] })],
       [/lab.Job.times/, stub(ht, Lab, "lab").count({ times: -1 })],
+      [/for the service Primes, but the receiver serves lab.Lab/, stub(ht, Primes, "lab").count({})],
       [/codec: protobuf/, stub(bench.client(node), Device, "device/lamp").read()],
     ].map(([expected, promise]) => [expected, failure(promise)])) {
       const error = await call;
