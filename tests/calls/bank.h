@@ -161,15 +161,20 @@ static inline void restart_host(void)
     ht_sim_run(sim, 100);
 }
 
-static inline int64_t debit_of(const char *name)
+static inline int64_t debit_at(ht_node *node, const char *name)
 {
     Bank__Book *book;
     int64_t debit;
 
-    CHECK_OK(bank__account__look__wait(CLIENT, TO(.name = name), NULL, &book));
+    CHECK_OK(bank__account__look__wait(node, TO(.name = name), NULL, &book));
     debit = book->debit;
     ht_message_free(book);
     return debit;
+}
+
+static inline int64_t debit_of(const char *name)
+{
+    return debit_at(CLIENT, name);
 }
 
 /* Runs a function as a call to the entity "clerk/c". */

@@ -3,6 +3,7 @@
  * it or the program does. */
 #include <stdio.h>
 
+#include "base/access/policy_internal.h"
 #include "base/text/user_mark.h"
 #include "sim/cluster.h"
 #include "tests/calls/bank.h"
@@ -20,7 +21,7 @@ static ht_err transfer(const ht_dest *to, int64_t amount)
 static void check_debited_once(const char *via)
 {
     const uint64_t began_ms = ht_sim_now_ms(sim);
-    const int64_t before = debit_of(ANN);
+    const int64_t before = debit_at(HOST, ANN);
 
     ht_sim_slow_disk(sim, 0, 2 * TRY_MS + TRY_MS / 2);
     CHECK_OK(transfer(TO(.name = ANN, .node = via, .tries = 20,
@@ -28,7 +29,7 @@ static void check_debited_once(const char *via)
                       10));
     CHECK(ht_sim_now_ms(sim) - began_ms > 2 * TRY_MS);
     ht_sim_slow_disk(sim, 0, 0);
-    assert_int_equal(debit_of(ANN), before + 10);
+    assert_int_equal(debit_at(HOST, ANN), before + 10);
 }
 
 TEST(test_a_retried_call_debits_once)
@@ -40,11 +41,18 @@ TEST(test_a_retried_call_debits_once)
     CHECK_OK(ht_send_for_user(NULL));
 }
 
-/* A node ignores the vouching of a peer that has only a certificate. */
+/* A node ignores the vouching of a peer that its access rules restrict. */
 TEST(test_a_restricted_node_that_vouches_keeps_its_key)
 {
+    static const struct hti_rule rule = {.peer = "n1@sim",
+                                         .target = "send account/*"};
+    struct hti_policy *policy;
+    char why[600];
+
     ht_sim_kill(sim, 1);
     sim->sim.mode = HTI_MODE_TLS;
+    CHECK_OK(hti_policy_new(&rule, 1, &policy, why, sizeof(why)));
+    hti_rt_set_policy(HOST, policy);
     ht_sim_heal(sim);
     ht_send_vouched(true);
     check_debited_once("n0@sim");
