@@ -37,6 +37,8 @@ static void mailer_send(Mail__Mailer_Service *service,
     }
     if (strcmp(in->to, "bad") == 0) {
         ht_fail(call, HT_EARGS, "no such \033[31maddress");
+    } else if (strcmp(in->to, "busy") == 0) {
+        ht_fail(call, HT_EFAILED, "the line is busy");
     } else {
         reply(&out, call);
     }
