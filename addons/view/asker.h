@@ -12,6 +12,7 @@
 
 #include <hardtack.h>
 
+#include "addons/view/census.h"
 #include "addons/view/survey.h"
 
 /* The default interval between polling rounds. */
@@ -35,13 +36,14 @@ struct htv_asker *htv_asker_new(ht_actor *self,
 void htv_asker_free(struct htv_asker *asker);
 /* Starts a round, unless one is already in progress.  If `lists` is true, the
  * round also requests the lists of actors and groups, which requires each node
- * to scan all its actors. */
+ * to scan all its actors, and the job queues are counted. */
 void htv_asker_begin(struct htv_asker *asker, bool lists);
 /* Returns whether a snapshot of the collected state would include the lists of
  * actors and groups.  That is the case if they were requested by the last
  * completed polling round, and also by the round in progress, if any. */
 bool htv_asker_has_lists(const struct htv_asker *asker);
-/* Returns the survey, which the asker still owns. */
+/* These return the census and the survey, which the asker still owns. */
+const struct htv_census *htv_asker_census(const struct htv_asker *asker);
 struct htv_survey *htv_asker_survey(const struct htv_asker *asker);
 /* Returns the current time, as the survey's functions expect it. */
 struct htv_survey_now htv_asker_now(const struct htv_asker *asker);

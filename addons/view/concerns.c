@@ -3,6 +3,7 @@
  * concerns.h. */
 #include "addons/view/concerns.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -21,6 +22,9 @@
 /* The maximum number of actors to report for each kind of concern, so that a
  * hundred busy workers do not crowd out the other kinds. */
 #define ACTORS_MAX 3
+/* The same for job queues.  If more have a trouble, the last line sums up the
+ * rest. */
+#define QUEUE_LINES_MAX 3
 
 typedef Hardtack__Admin__Actor Actor;
 typedef Hardtack__Dashboard__Concern Concern;
@@ -95,18 +99,9 @@ static void add_posts(struct finding *f, const Metric *metric)
     add_concern(f, "posts", NULL, type, count_of(metric));
 }
 
-static const Hardtack__Admin__StatusReply *
-status_of(const struct htv_seen *seen)
-{
-    static const Hardtack__Admin__StatusReply none =
-        HARDTACK__ADMIN__STATUS_REPLY__INIT;
-
-    return seen->state == HTI_SEEN_UP ? seen->now.look->status : &none;
-}
-
 static void find_posts(struct finding *f, const struct htv_seen *seen)
 {
-    const Hardtack__Admin__StatusReply *status = status_of(seen);
+    const Hardtack__Admin__StatusReply *status = htv_seen_status(seen);
 
     for (size_t i = 0; i < status->n_metrics; i++) {
         if (strcmp(status->metrics[i]->name, STUCK) == 0 &&
@@ -121,14 +116,14 @@ static void find_unready(struct finding *f, const struct htv_seen *seen)
     if (seen->state == HTI_SEEN_DOWN || seen->state == HTI_SEEN_SILENT) {
         add_concern(f, seen->state == HTI_SEEN_DOWN ? "down" : "silent", seen,
                     seen->reason, 0);
-    } else if (status_of(seen)->unready[0] != '\0') {
-        add_concern(f, "unready", seen, status_of(seen)->unready, 0);
+    } else if (htv_seen_status(seen)->unready[0] != '\0') {
+        add_concern(f, "unready", seen, htv_seen_status(seen)->unready, 0);
     }
 }
 
 static void find_crashes(struct finding *f, const struct htv_seen *seen)
 {
-    const Hardtack__Admin__StatusReply *status = status_of(seen);
+    const Hardtack__Admin__StatusReply *status = htv_seen_status(seen);
     char name[TEXT_MAX];
 
     for (size_t i = 0; i < status->n_metrics; i++) {
@@ -140,6 +135,129 @@ static void find_crashes(struct finding *f, const struct htv_seen *seen)
                         count_of(htv_metric(status->metrics, status->n_metrics,
                                             CRASHES, last->labels)));
         }
+    }
+}
+
+/* Reports the faults of the store and of the entities' storage.  Most of them
+ * leave the node ready.  If it is not, find_unready() has given the reason. */
+static void find_faults(struct finding *f, const struct htv_seen *seen)
+{
+    static const struct {
+        const char *metric;
+        bool is_bad_if_set;
+        const char *text;
+    } faults[] = {
+        {"hardtack_store_has_leader", false, "the store has no leader"},
+        {"hardtack_store_disk_full", true, "the store's disk is full"},
+        {"hardtack_store_full", true, "the store is full"},
+        {"hardtack_store_postgres_up", false, "the store's database is down"},
+        {"hardtack_entity_storage_lost", true, "the entities' storage is lost"},
+        {"hardtack_entity_storage_wrong", true,
+         "the entities have the wrong storage"}};
+    const Hardtack__Admin__StatusReply *status = htv_seen_status(seen);
+
+    for (size_t k = 0;
+         status->unready[0] == '\0' && k < sizeof(faults) / sizeof(faults[0]);
+         k++) {
+        bool is_bad = false;
+
+        for (size_t i = 0; i < status->n_metrics && !is_bad; i++) {
+            is_bad =
+                strcmp(status->metrics[i]->name, faults[k].metric) == 0 &&
+                (status->metrics[i]->value != 0) == faults[k].is_bad_if_set;
+        }
+        if (is_bad) {
+            add_concern(f, "fault", seen, faults[k].text, 0);
+        }
+    }
+}
+
+/* ---- job queues ---------------------------------------------------------- */
+
+static void add_queues(struct finding *f,
+                       const char *name,
+                       uint64_t jobs,
+                       const char *text,
+                       const char *trouble,
+                       const char *error)
+{
+    char *copy = hti_arena_text(f->memory, text);
+    Concern *concern =
+        copy != NULL ? add_concern(f, "queues", NULL, name, jobs) : NULL;
+
+    if (concern != NULL) {
+        concern->text = copy;
+        concern->trouble = (char *)trouble;
+        concern->error = (char *)error;
+    }
+}
+
+/* The queues that have one kind of trouble. */
+struct troubled {
+    uint64_t count, jobs; /* of all of them, listed or not */
+    /* Those with the most jobs, worst first.  The extra slot receives the entry
+     * that drops out. */
+    struct {
+        const struct htv_queue *queue;
+        uint64_t jobs;
+    } list[QUEUE_LINES_MAX + 1];
+};
+
+static struct troubled collect_queues(const struct htv_queues *queues,
+                                      const struct htv_queue_trouble *kind)
+{
+    struct troubled found = {};
+    uint64_t jobs;
+
+    for (const struct htv_queue *q = queues->all; q != NULL; q = q->hh.next) {
+        size_t at = MIN(found.count, QUEUE_LINES_MAX);
+
+        if (!kind->test(q, &jobs)) {
+            continue;
+        }
+        for (; at > 0 && jobs > found.list[at - 1].jobs; at--) {
+            found.list[at] = found.list[at - 1];
+        }
+        found.list[at].queue = q;
+        found.list[at].jobs = jobs;
+        found.count++;
+        found.jobs += jobs;
+    }
+    return found;
+}
+
+static void add_troubled(struct finding *f,
+                         const struct htv_queue_trouble *kind,
+                         struct troubled found)
+{
+    size_t named =
+        found.count <= QUEUE_LINES_MAX ? found.count : QUEUE_LINES_MAX - 1;
+    char text[HTV_QUEUE_NAME_BYTES + TEXT_MAX];
+
+    for (size_t i = 0; i < named; i++) {
+        const struct htv_queue *queue = found.list[i].queue;
+
+        (void)hti_utf8_format(text, sizeof(text), "queue %s %s", queue->name,
+                              kind->one);
+        add_queues(f, queue->name, found.list[i].jobs, text, kind->name,
+                   queue->error);
+        found.jobs -= found.list[i].jobs;
+    }
+    if (found.count > named) {
+        (void)hti_utf8_format(text, sizeof(text), "%" PRIu64 " more queues %s",
+                              found.count - named, kind->many);
+        add_queues(f, "", found.jobs, text, kind->name, "");
+    }
+}
+
+static void find_queues(struct finding *f, const struct htv_queues *queues)
+{
+    if (queues->error[0] != '\0') {
+        add_queues(f, "", 0, "the list of job queues is incomplete", "",
+                   queues->error);
+    }
+    for (auto kind = htv_queue_troubles; kind->name != NULL; kind++) {
+        add_troubled(f, kind, collect_queues(queues, kind));
     }
 }
 
@@ -292,9 +410,9 @@ void htv_concerns_find(const struct htv_survey *survey,
                        struct hti_arena *memory,
                        struct htv_concerns *ret_concerns)
 {
-    static void (*const finders[])(
-        struct finding *, const struct htv_seen *) = {find_posts, find_unready,
-                                                      find_crashes};
+    static void (*const finders[])(struct finding *,
+                                   const struct htv_seen *) = {
+        find_posts, find_unready, find_faults, find_crashes};
     struct finding f = {ret_concerns, memory, unix_ms};
 
     ret_concerns->count = 0;
@@ -305,5 +423,6 @@ void htv_concerns_find(const struct htv_survey *survey,
             finders[i](&f, seen);
         }
     }
+    find_queues(&f, &survey->queues);
     find_actors(&f, survey);
 }

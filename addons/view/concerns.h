@@ -7,7 +7,7 @@
 
 #include "addons/view/survey_internal.h"
 
-#define HTV_CONCERNS_MAX 20
+#define HTV_CONCERNS_MAX 40
 
 struct htv_concerns {
     Hardtack__Dashboard__Concern all[HTV_CONCERNS_MAX];
@@ -16,8 +16,9 @@ struct htv_concerns {
 };
 
 /* Collects the cluster's concerns, in this order: stuck entity posts, nodes
- * that are not ready, recent crashes, and actors with problems.  The strings in
- * the result point into the survey or into `memory`. */
+ * that are not ready, faults of the storage, recent crashes, job queues, and
+ * actors with problems.  The strings in the result point into the survey or
+ * into `memory`. */
 void htv_concerns_find(const struct htv_survey *survey,
                        uint64_t unix_ms,
                        struct hti_arena *memory,

@@ -22,7 +22,8 @@
  * polled.
  *
  * A node is *silent* if it is connected but does not reply, and *down* if no
- * node is connected to it.
+ * node is connected to it.  A member of the store is part of the survey even if
+ * it has been down since before the other nodes started.
  *
  * Only one thread at a time may use a survey. */
 #ifndef HTI_SURVEY_H
@@ -32,6 +33,7 @@
 #include <stdbool.h>
 
 #include "addons/view/dashboard.pb-c.h"
+#include "addons/view/queues.h"
 #include "proto/admin/admin.pb-c.h"
 
 /* The maximum number of nodes in a survey.  Every node is asked for all its
@@ -83,6 +85,9 @@ const char *htv_survey_next(struct htv_survey *survey);
 /* Returns the name of the node that relays calls to the node `name`, or "" if
  * that node is called directly. */
 const char *htv_survey_via(const struct htv_survey *survey, const char *name);
+/* Returns the memory limit for a reply from the node `name`. */
+size_t htv_survey_answer_bytes(const struct htv_survey *survey,
+                               const char *name);
 /* Records a node's reply, which is a packed LookReply.  If the reply is
  * malformed or too large, the node is treated as silent. */
 void htv_survey_looked(struct htv_survey *survey,
@@ -101,6 +106,8 @@ void htv_survey_end(struct htv_survey *survey, struct htv_survey_now now);
 
 /* Returns the number of completed rounds. */
 uint64_t htv_survey_rounds(const struct htv_survey *survey);
+
+const struct htv_queues *htv_survey_queues(const struct htv_survey *survey);
 
 /* htv_link_state() returns a link's status for display to an operator.  This is
  * either the state of the link itself, such as "ready" or "broken", or a
@@ -132,8 +139,9 @@ struct htv_view {
 };
 /* Builds a view of the last round.  It includes the events and chart points
  * since round `after`, or all of them if `after` is 0.  It includes all metrics
- * of the node `metrics_of`, but omits zero and per-link metrics for the other
- * nodes.  If `metrics_of` is NULL, it includes all metrics of all nodes.
+ * of the node `metrics_of`, but omits zeros and the metrics of links and job
+ * queues for the other nodes.  If `metrics_of` is NULL, it includes all metrics
+ * of all nodes.
  *
  * `bytes` limits the view's encoded size, as either JSON or protobuf.  Whatever
  * does not fit is omitted, except for the first node's name and state.  The

@@ -21,21 +21,20 @@ async function queues(scene, ...options) {
     const rows = await page.$$eval("#jobs tbody tr", (all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
     return wanted === rows.map((cells) => cells.join("|").replace(/\d+ s$/, "due")).sort().join("\n");
   });
+  await shows("mail|active|0|0|0|0|0|0|1|4|–"); // a queue that has only a worker is not stored yet
   add("mail", "bad");
   for (let i = 0; i < 6; i++) add("mail", "ann", scene.path("never"));
   add(ODD, "ann");
   add(LONG, "ann");
-  const unserved = `${ODD}|1|0|0|0|0|0|due\n${LONG}|1|0|0|0|0|0|due`;
-  await shows(`${unserved}\nmail|2|4|1|0|1|4|due`);
+  const unserved = `${ODD}|no worker|1|0|0|0|0|0|0|0|due\n${LONG}|no worker|1|0|0|0|0|0|0|0|due`;
+  await shows(`${unserved}\nmail|failed jobs|2|0|4|0|1|0|1|4|due`);
   assert.match(back.run("jobs"), /^mail +2 +4 +1 +0 +1 +4 /m);
-  // A queue's row can appear before the queue has noticed that it has no worker.
-  await scene.until("the problems are marked", async () =>
-    (await page.$$eval("#jobs td.bad", (all) => all.map((cell) => cell.dataset.column).sort())).join() === "failed,workers,workers");
+  assert.deepStrictEqual(await page.$$eval("#jobs td.bad", (all) => all.map((cell) => cell.dataset.column).sort()), ["failed", "state", "state", "state"]);
   assert.strictEqual(await page.locator("main img").count(), 0);
   await fitsEveryScreen(scene, page, "jobs");
 
   back.run("jobs", "delete", "mail", "--failed");
-  await shows(`${unserved}\nmail|2|4|0|0|1|4|due`);
+  await shows(`${unserved}\nmail|active|2|0|4|0|0|0|1|4|due`);
 }
 
 module.exports = {

@@ -140,7 +140,7 @@ async function operates(scene) {
   await logIn(page, "AAAA");
   await scene.until("it is told", async () => /not taken/.test(await page.innerText("#why")));
   await logIn(page, token("somebody"));
-  await scene.until("it is told why", async () => /not allowed/.test(await page.innerText("#why")));
+  await scene.until("it is told why", async () => /may not see the dashboard/.test(await page.innerText("#why")));
   assert.strictEqual(await page.isVisible("main"), false);
   await logIn(page, token("viewer"));
   await shows(scene, page, "a@test", "up");

@@ -36,11 +36,12 @@ class Node {
   }
 
   // Until it is ready, which it says on descriptor 3.
-  async start(args) {
+  async start(args, port = "any") {
+    this.args = args;
     const log = fs.openSync(this.logPath, "a");
     const config = args.includes("--config") ? [] : ["--no-config", "--cookie-file", this.scene.cookie];
     this.process = spawn(this.scene.program, ["start", ...config, "--name", this.name, "--hostname", "test",
-      "--socket", this.socket, "--port", "any", "--ready-fd", "3", ...args.map(String)], { stdio: ["ignore", log, log, "pipe"], cwd: this.scene.dir, env: this.scene.env });
+      "--socket", this.socket, "--port", String(port), "--ready-fd", "3", ...args.map(String)], { stdio: ["ignore", log, log, "pipe"], cwd: this.scene.dir, env: this.scene.env });
     fs.closeSync(log);
     this.ended = new Promise((resolve) => this.process.once("exit", resolve));
     const line = await this.readyLine();
@@ -48,6 +49,11 @@ class Node {
     if (!match) throw new Error(`${this.name} did not become ready: ${line}`);
     this.port = Number(match[2]);
     this.gateway = Number(match[3] || 0);
+  }
+
+  // Starts the node again after it has ended, on the ports that it had.
+  restart() {
+    return this.start(this.args.map((arg, i) => (this.args[i - 1] === "--gateway-port" ? this.gateway : arg)), this.port);
   }
 
   readyLine() {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* forward.h - forwards a web client's request to one of Hardtack's own
  * services, and relays the reply.  The dashboard's actors use this to list
- * subprocesses and actors, and to inspect entities.
+ * subprocesses and actors, and to inspect entities and job queues.
  *
  * No access checks are made here.  The request is sent by a local actor, which
  * has administrative rights.  A method that forwards requests must therefore
@@ -27,6 +27,12 @@ struct gw_forward_method {
     const ProtobufCMessageDescriptor *answer;
     uint32_t timeout_ms;
     const char *missing; /* the error message if `actor` does not exist */
+    /* The method is Entities.Call, and `answer` is the entity's reply. */
+    bool is_to_entity;
+    /* Replies to the client, or is NULL if the client gets `answer` itself. */
+    void (*convert)(ProtobufCMessage *answer,
+                    ProtobufCClosure reply,
+                    void *call);
 };
 
 /* Sends `request` to the method `what` on `node`, or on any node if `node` is

@@ -8,7 +8,7 @@ const $ = (selector) => document.querySelector(selector);
 const POINTS = 300;
 const COLOURS = 8;
 // The modules dashboard-*.js.  start() loads them.
-let page, callForm, inspector, posts, crashes, tree;
+let page, callForm, inspector, posts, crashes, jobs, tree;
 
 // ---- numbers in words
 
@@ -133,6 +133,7 @@ function remember(reply, fresh) {
   if (fresh) {
     series.clear();
     events.length = 0;
+    $("#happened ol").replaceChildren(); // a gateway that has restarted numbers its events from 1 again
   }
   const named = new Set((reply.series || []).map((s) => s.node));
   for (const name of [...series.keys()]) if (!named.has(name)) series.delete(name);
@@ -188,7 +189,11 @@ const TROUBLES = new Map([
 ]);
 
 // Returns the words of a Concern of dashboard.proto, their details, and the address that it leads to.
-function concernParts({ kind, node = "", subject = "", count: n, ref = "", child = "" }) {
+function concernParts({ kind, node = "", subject = "", count: n, ref = "", child = "", text = "", trouble = "", error = "" }) {
+  if (kind === "queues") {
+    return [text, number(n) ? counted(n, "job", "jobs") : error, page.address("jobs", subject ? { queue: subject } : { trouble })];
+  }
+  if (kind === "fault") return [`${subject} on ${node}`, "", page.address(subject.startsWith("the store") ? "store" : "entities")];
   if (TROUBLES.has(kind)) {
     const [words, details] = TROUBLES.get(kind);
     return [`${subject} on ${node} ${words}`, (child && `${child}: `) + details(n), page.address("tree", { node, actor: ref })];
@@ -206,6 +211,8 @@ function showConcerns() {
   const items = (view.concerns || []).map(concernParts);
   if (view.more_concerns) items.push(["and more", "", page.address(TROUBLES.has(view.concerns?.at(-1)?.kind) ? "actors" : "nodes")]);
   $("#concerns").hidden = items.length === 0;
+  // The list may scroll, so say how long it is.
+  put($("#concerns h2 span"), `(${(view.concerns || []).length}${view.more_concerns ? "+" : ""})`);
   keyed($("#concerns ul"), items.map((item, i) => [...item, i]), ([, , href, i]) => `${i} ${href}`,
     ([, , href]) => element("li", {}, element("a", { href }), " ", element("span", { class: "weak" })), (li, [words, details]) => {
       put(li.firstElementChild, words);
@@ -215,12 +222,13 @@ function showConcerns() {
 
 // Each number is [label, value, the view that has its details, class].
 function showNumbers(nodes) {
-  const up = nodes.filter((n) => n.state !== "down");
+  const up = nodes.filter((n) => n.state !== "down" && n.state !== "silent").length;
+  const all = nodes.length + number(view.nodes_left_out);
   const links = nodes.flatMap(linksOf);
   const crashed = total(nodes, crashCount);
   const restarts = total(nodes.flatMap((n) => n.metrics || []), (m) => (m.name === "hardtack_supervisor_restarts_total" && m.value) || 0);
   const items = [
-    ["nodes up", up.length < nodes.length ? `${up.length} of ${nodes.length}` : up.length, "nodes", up.length < nodes.length ? "bad" : ""],
+    ["nodes up", up < all ? `${up} of ${all}` : up, "nodes", up < nodes.length ? "bad" : ""],
     ["links ready", edges(nodes).filter((e) => e.ready).length, "nodes", "minor"], // each has two ends
     ["actors", short(total(nodes, (n) => count(n, "actors"))), "actors"],
     ["messages/s", short(Math.round(total(nodes, handledRate))), "actors"],
@@ -549,6 +557,12 @@ async function showSubprocesses(nodes) {
   if (errors.length) $("#subprocesses .none").hidden = $("#crashes .none").hidden = true;
 }
 
+// Removes the rows, which would be out of date at the next visit.
+function leaveSubprocesses() {
+  $("#subprocesses tbody").replaceChildren();
+  $("#subprocesses .none").hidden = true;
+}
+
 function showGroups(groups, all) {
   put($("#groups h2"), all > groups.length ? `Groups: the first ${groups.length} of ${all}` : "Groups");
   table("groups", groups, (g) => `${g.scope} ${g.group}`, (g) => {
@@ -612,27 +626,6 @@ function showEntities(nodes) {
       cell("refused_total", "value", "n warn"),
     ];
   });
-}
-
-// Maps the name of each job queue to its nonzero gauges.  While a queue moves, two nodes may report it.
-function jobQueues(nodes) {
-  const queues = new Map();
-  for (const { name, labels, value } of nodes.flatMap((n) => n.metrics || [])) {
-    const label = name.startsWith("hardtack_jobs_") && !name.endsWith("_total") && value && /^(?:subprocess="[^"]*",)?queue="(.*)"$/s.exec(labels)?.[1];
-    if (!label) continue;
-    const queue = label.replace(/\\(.)/gs, (_, letter) => (letter === "n" ? "\n" : letter));
-    queues.set(queue, { ...queues.get(queue), [name.slice("hardtack_jobs_".length)]: value });
-  }
-  return queues;
-}
-
-function showJobs(nodes) {
-  const rows = [...jobQueues(nodes)].sort(([a], [b]) => a.localeCompare(b));
-  table("jobs", rows, ([queue]) => queue, ([queue, is]) => [
-    [queue, "words"], [short(is.waiting), "n"], [short(is.running), "n"], [short(is.failed), is.failed ? "n bad" : "n"],
-    [short(is.undelivered), is.undelivered ? "n warn" : "n"], [short(is.workers), is.unserved_seconds ? "n bad" : "n"], [short(is.slots), "n"],
-    [is.oldest_due_seconds ? lasting(1000 * is.oldest_due_seconds) : "–", "n"],
-  ]);
 }
 
 // Offers nodes in a select, and chooses the one that the URL names, or else the gateway's own.
@@ -727,7 +720,8 @@ const VIEWS = {
     posts.show(context());
     inspector.show(context());
   },
-  jobs: showJobs,
+  jobs: (nodes) => jobs.show(context(), { table, short, lasting },
+    nodes.some((n) => (n.cut_metrics || []).includes("hardtack_jobs_workers"))),
   subprocesses: showSubprocesses,
   store: showStores,
   clients: showClients,
@@ -738,40 +732,95 @@ const VIEWS = {
   unknown() {},
 };
 
+// Returns the words for what the view lacks.  Only the view Metrics uses the metrics of job queues.
+function gaps(nodes) {
+  const cut = nodes.filter((n) => (n.cut_metrics || []).some((name) => route.name === "metrics" || !name.startsWith("hardtack_jobs_")));
+  return [
+    number(view.nodes_left_out) && `at least ${counted(view.nodes_left_out, "node", "nodes")} left out`,
+    number(view.links_left_out) && `${counted(view.links_left_out, "link", "links")} left out`,
+    cut.length && `some metrics of ${cut.length > 1 ? `${cut.length} nodes` : cut[0].name} left out`,
+    view.is_counting_queues && "still counting the job queues",
+  ].filter(Boolean);
+}
+
 function show() {
+  const nodes = view.nodes || [];
+  const missing = gaps(nodes);
   lock(false);
-  put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, at least ${view.nodes_left_out} nodes left out` : "") +
-    (number(view.links_left_out) ? `, ${view.links_left_out} links left out` : ""));
-  $("#where").className = number(view.nodes_left_out) + number(view.links_left_out) ? "partial" : "";
-  VIEWS[route.name](view.nodes || []);
+  put($("#where"), [`seen from ${view.node}`, ...missing].join(", "));
+  $("#where").className = missing.length ? "partial" : "";
+  VIEWS[route.name](nodes);
 }
 
 // ---- asking
 
+// A view is due every 2 s, and a round of polling can take 3 s more.
+const ANSWER_MS = 6000;
+// A connection that is silent for this long may be half-open, so it is replaced.
+const GIVE_UP_MS = 20000;
+// The key in the session's storage of the reason why the page was loaded again.
+const WHY = "hardtack.why";
+
 let socket = null;
 let asked = 0;
 let patience = 500;
-let notTaken = ""; // why the last token was not
+let silence = []; // the timers that run while an answer is awaited
+let shownAt = null; // when the last view arrived
+let notTaken = sessionStorage.getItem(WHY) || ""; // why the last token was dropped
 const waiting = new Map(); // msg_id -> function of the answer
+
+sessionStorage.removeItem(WHY);
 
 function live(words, on) {
   document.body.classList.toggle("stale", !on);
   put($("#live"), words);
   $("#live").className = on ? "" : "off";
+  $("#old").hidden = on || !shownAt || $("main").hidden;
+  if (shownAt) put($("#old"), `This page is out of date.  It shows the cluster as it was at ${shownAt.toLocaleTimeString([], { hourCycle: "h23" })}.`);
 }
 
-function ask(to, method, payload) {
+function stopWaiting() {
+  for (const timer of silence) clearTimeout(timer);
+}
+
+// Starts the time within which the gateway must send the next view.  A frozen node does not close its connections.
+function awaitView() {
+  stopWaiting();
+  silence = [setTimeout(() => live("no answer", false), ANSWER_MS), setTimeout(() => { hangUp(); connect(); }, GIVE_UP_MS)];
+}
+
+function send(message) {
   return new Promise((resolve) => {
+    if (socket?.readyState !== WebSocket.OPEN) return resolve({ type: "error", reason: "The gateway is not connected." });
     const msg_id = String(++asked);
     waiting.set(msg_id, resolve);
-    socket.send(JSON.stringify({ to, method, payload, msg_id, timeout_ms: 15000 }));
+    socket.send(JSON.stringify({ ...message, msg_id }));
   });
+}
+
+const ask = (to, method, payload) => send({ to, method, payload, timeout_ms: 15000 });
+
+// Drops the connection, and fails the requests that await an answer.
+function hangUp() {
+  stopWaiting();
+  socket?.close();
+  socket = null;
+  for (const answered of waiting.values()) answered({ type: "error", reason: "The connection was lost before the gateway answered." });
+  waiting.clear();
+}
+
+function tryAgain(words) {
+  hangUp();
+  live(words, false);
+  silence = [setTimeout(connect, patience)];
+  patience = Math.min(2 * patience, 8000);
 }
 
 // Requests one view after the other.
 async function watch(mine) {
   let fresh = true;
   while (socket === mine) {
+    awaitView();
     const answer = await ask("hardtack.dashboard", "View", {
       after: fresh ? 0 : number(view.tick), metrics_of: route.name === "metrics" ? $("#metrics select").value : "" });
     if (socket !== mine) return;
@@ -785,10 +834,12 @@ async function watch(mine) {
     try {
       remember(view, fresh);
       show();
+      shownAt = new Date();
       live("live", true);
     } catch (error) {
       live(`cannot show this: ${error.message}`, false);
     }
+    if (fresh && notTaken) logIn(notTaken); // this cluster may be seen without a token
     fresh = false;
     if (!askingClients) askClients();
   }
@@ -801,15 +852,33 @@ function lock(locked) {
   if (locked) view = null;
 }
 
-function refused(answer) {
-  if (["HT_EAUTH", "HT_EDENIED", "HT_EEXPIRED"].includes(answer.code)) {
-    live("not logged in", false);
-    lock(true);
-    logIn(sessionStorage.getItem(page.TOKEN) ? answer.reason : notTaken);
+// Drops the token.  If the page has shown anything, it is loaded again, so that no part of it keeps what the token revealed.
+function logOut(why) {
+  sessionStorage.removeItem(page.TOKEN);
+  notTaken = why;
+  if (!shownAt) {
+    reconnect();
     return;
   }
-  live(answer.reason || answer.code, false);
-  socket.close();
+  hangUp();
+  sessionStorage.setItem(WHY, why);
+  document.body.replaceChildren(); // the gateway may be slow to send the page
+  location.reload();
+}
+
+function refused(answer) {
+  if (!["HT_EAUTH", "HT_EDENIED"].includes(answer.code)) {
+    tryAgain(answer.reason || answer.code);
+  } else if (sessionStorage.getItem(page.TOKEN)) {
+    logOut(answer.code === "HT_EDENIED" ? "This token may not see the dashboard." : `The token is not taken: ${answer.reason}.`);
+  } else if (shownAt) {
+    logOut("");
+  } else {
+    stopWaiting();
+    lock(true);
+    live("not logged in", false);
+    logIn(notTaken);
+  }
 }
 
 async function opened(mine) {
@@ -818,27 +887,23 @@ async function opened(mine) {
   view = null;
   clients = null;
   askingClients = false;
+  put($("#login"), token ? "Log out" : "Log in");
   if (token) {
-    const msg_id = String(++asked);
-    const answer = new Promise((resolve) => { waiting.set(msg_id, resolve); });
-    mine.send(JSON.stringify({ type: "login", token, msg_id }));
-    const got = await answer;
-    if (got.type === "error") {
-      sessionStorage.removeItem(page.TOKEN);
-      notTaken = `The token is not taken: ${got.reason}.`;
-      logIn(notTaken);
-    } else {
-      operator = (await ask("hardtack.operator", "May", {})).type === "reply";
+    const answer = await send({ type: "login", token });
+    if (socket !== mine) return;
+    if (answer.type === "error") {
+      logOut(`The token is not taken: ${answer.reason}.`);
+      return;
     }
+    operator = (await ask("hardtack.operator", "May", {})).type === "reply";
   }
-  put($("#login"), sessionStorage.getItem(page.TOKEN) ? "Log out" : "Log in");
   watch(mine);
 }
 
 function connect() {
   const mine = new WebSocket(new URL("ws", location.href).href.replace(/^http/, "ws"), "hardtack.json.v1");
   socket = mine;
-  waiting.clear();
+  awaitView();
   mine.onopen = () => opened(mine);
   mine.onmessage = (event) => {
     const message = JSON.parse(event.data);
@@ -851,20 +916,14 @@ function connect() {
     }
   };
   mine.onclose = () => {
-    if (socket !== mine) return;
-    socket = null;
-    live("connection lost, trying again", false);
-    setTimeout(connect, patience);
-    patience = Math.min(2 * patience, 8000);
+    if (socket === mine) tryAgain("connection lost, trying again");
   };
 }
 
 // The token has changed.
 function reconnect() {
   login++;
-  const old = socket;
-  socket = null;
-  if (old) old.close();
+  hangUp();
   connect();
 }
 
@@ -896,7 +955,6 @@ async function deed(method, payload) {
 function logIn(why) {
   const dialog = $("#token");
   put($("#why"), why);
-  dialog.querySelector("form").reset();
   dialog.returnValue = "cancel";
   if (!dialog.open) dialog.showModal();
 }
@@ -905,6 +963,7 @@ $("#token button[type=button]").addEventListener("click", () => $("#token").clos
 
 $("#token").addEventListener("close", () => {
   const token = $("#token input").value.trim();
+  $("#token form").reset();
   notTaken = "";
   if ($("#token").returnValue === "ok" && token) {
     sessionStorage.setItem(page.TOKEN, token);
@@ -913,12 +972,8 @@ $("#token").addEventListener("close", () => {
 });
 
 $("#login").addEventListener("click", () => {
-  if (sessionStorage.getItem(page.TOKEN)) {
-    sessionStorage.removeItem(page.TOKEN);
-    reconnect();
-  } else {
-    logIn("");
-  }
+  if (sessionStorage.getItem(page.TOKEN)) logOut("");
+  else logIn("");
 });
 
 $("#clients select").addEventListener("change", (event) => {
@@ -965,6 +1020,8 @@ function navigate() {
     posts.leave();
     callForm.leave();
     tree.leave();
+    jobs.leave();
+    leaveSubprocesses();
     scrollTo(0, 0);
     // The link that has led here may have gone with its view.
     if (before && !document.activeElement.closest("header")) $("main").focus({ preventScroll: true });
@@ -976,8 +1033,8 @@ function navigate() {
 }
 
 async function start() {
-  [page, callForm, inspector, posts, crashes, tree] =
-    await Promise.all(["page", "call", "entities", "posts", "crashes", "tree"].map((name) => import(`./dashboard-${name}.js`)));
+  [page, callForm, inspector, posts, crashes, jobs, tree] =
+    await Promise.all(["page", "call", "entities", "posts", "crashes", "jobs", "tree"].map((name) => import(`./dashboard-${name}.js`)));
   addEventListener("hashchange", navigate);
   navigate();
   connect();
