@@ -258,7 +258,9 @@ static void pause_holds(void)
     for (unsigned node = WORKER_A; node <= WORKER_B; node++) {
         ht_sim_stop(farm.sim, node);
     }
-    /* Nothing but the pause wakes the queue on its next host. */
+    /* Once the job's last Sweep is over, only the pause can wake the queue on
+     * its next host. */
+    farm_run(70000);
     farm_kill_owner();
     farm_run(90000);
     EXPECT(farm_metric("paused") == 1);
