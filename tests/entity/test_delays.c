@@ -12,7 +12,7 @@
 
 static unsigned rings;
 
-static ht_err post(ht_actor *self, uint64_t after_ms, uint64_t every_ms)
+static ht_err post(uint64_t after_ms, uint64_t every_ms)
 {
     return ht_entity_post(&(ht_entity_message){
         .method = "Ring", .after_ms = after_ms, .every_ms = every_ms});
@@ -21,9 +21,9 @@ static ht_err post(ht_actor *self, uint64_t after_ms, uint64_t every_ms)
 static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     if (strcmp(ht_msg_variant(msg), "Plan") == 0) {
-        CHECK_ERR(post(self, THIRTY_YEARS_MS + 1, 0), HT_EINVAL);
-        CHECK_ERR(post(self, 0, THIRTY_YEARS_MS + 1), HT_EINVAL);
-        CHECK_OK(post(self, THIRTY_YEARS_MS, 0));
+        CHECK_ERR(post(THIRTY_YEARS_MS + 1, 0), HT_EINVAL);
+        CHECK_ERR(post(0, THIRTY_YEARS_MS + 1), HT_EINVAL);
+        CHECK_OK(post(THIRTY_YEARS_MS, 0));
     } else {
         rings++;
     }
