@@ -104,3 +104,14 @@ def top_counts_what_links_refuse(scene):
     (link,) = a.run("nodes", "--json").json()
     equal(link["full_refused"] > 0, True, link)
     contains(a.run("top", "--once", "--interval", "200ms").out, f" dropped, {link['full_refused'] + link['outbox_refused']} refused\n")
+
+
+@named_scenario("top_counts_the_queues_of_a_peer", "--kv-directory", "store", "--kv-bootstrap")
+@named_scenario("top_counts_the_queues_of_a_peer_that_is_alone", "--entities-alone")
+def queues_of_a_peer(scene, *storage):
+    """The node that top is connected to can call the queues itself in the first case, and must relay the calls in the second."""
+    host = scene.node("host", "--load", scene.plugin("mail") + ":host", *storage)
+    front = scene.node("front", "--connect", host.address())
+    host.sees(front)
+    host.run("call", "hardtack.jobs/lonely", "Add", '{"service": "Mailer", "method": "Send"}')
+    until("top says so", lambda: concerns(front.run("top", "--once", "--interval", "200ms").out) == [("queue lonely has no worker", "1 job")])
