@@ -113,6 +113,43 @@ TEST(test_a_lane_keeps_its_rate_after_a_time_without_workers)
     farm_test(rate_is_kept, 2, 0);
 }
 
+static void switch_queue(bool pauses)
+{
+    const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+
+    EXPECT_OK((pauses ? hardtack__jobs__queue__pause__wait
+                      : hardtack__jobs__queue__resume__wait)(
+        farm_client(), &farm_queue, &empty, NULL));
+}
+
+/* Each job arrives a little earlier, around the time at which Sweep deletes the
+ * row of its empty lane. */
+static void job_meets_sweep(void)
+{
+    plan(0, 12, (ht_job){.lane = "x", .rate = 0.5, .free_key = true});
+    enqueue(1);
+    for (unsigned i = 1; i < 12; i++) {
+        Hardtack__Jobs__Page *page;
+
+        farm_await_empty();
+        switch_queue(true);
+        page = farm_list("lane");
+        EXPECT(page->n_lanes == 1);
+        farm_run(page->lanes[0]->lane->idle_ms + 3 - i -
+                 ht_entity_now_ms(farm_client()));
+        ht_message_free(page);
+        EXPECT_OK(farm_enqueue(i));
+        farm_run(500);
+        EXPECT(count_lanes() == 1);
+        switch_queue(false);
+    }
+}
+
+TEST(test_a_lane_that_gets_a_job_as_it_is_swept_keeps_its_row)
+{
+    farm_test(job_meets_sweep, 2, 1);
+}
+
 /* ---- order --------------------------------------------------------------- */
 
 static void order_is_kept(void)
