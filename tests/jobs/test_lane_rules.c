@@ -451,4 +451,36 @@ TEST(test_a_job_that_is_added_between_two_pages_is_not_cancelled)
     farm_test(later_jobs_are_spared, 1, 0);
 }
 
+/* More than a page of jobs arrives between any two calls. */
+static void flood_continues(void)
+{
+    enum { COUNT = 700 };
+    Hardtack__Jobs__Backlog backlog = HARDTACK__JOBS__BACKLOG__INIT;
+    Hardtack__Jobs__Changed *reply = NULL, *last;
+    unsigned calls = 0, cancelled = 0;
+
+    for (unsigned i = 0; i < COUNT; i++) {
+        chores[i] = (struct chore){.job.lane = "x", .is_unnamed = true};
+    }
+    enqueue(10);
+    backlog.lane = (char *)(uintptr_t)"x";
+    do {
+        last = reply;
+        EXPECT(calls++ < 6);
+        EXPECT_OK(hardtack__jobs__queue__cancel_waiting__wait(
+            farm_client(), &farm_queue, &backlog, &reply));
+        EXPECT(farm_enqueue_all(0, COUNT) == COUNT);
+        ht_message_free(last);
+        backlog.after = reply->next;
+        cancelled += reply->count;
+    } while (reply->next[0] != '\0');
+    ht_message_free(reply);
+    EXPECT(cancelled == 10 && farm_totals().waiting == calls * COUNT);
+}
+
+TEST(test_cancelling_a_backlog_ends_although_its_flood_continues)
+{
+    farm_test(flood_continues, 1, 0);
+}
+
 CHECK_MAIN(NULL, NULL)

@@ -10,6 +10,11 @@
 
 #include "addons/entity/jobs/queue.h"
 
+/* The most pages of later jobs that one call of CancelWaiting skips.  They hold
+ * about twice as many jobs as can wait to be added. */
+#define SKIPS_MAX   64
+#define CURSOR_SIZE (HT_ENTITY_KEY_MAX + 48)
+
 typedef Hardtack__Jobs__Backlog Backlog;
 
 /* ---- one job ------------------------------------------------------------- */
@@ -312,6 +317,13 @@ struct cursor {
     const char *after;    /* the last place that was covered, or "" */
 };
 
+static char *text_of(struct cursor cursor, char ret_text[CURSOR_SIZE])
+{
+    (void)snprintf(ret_text, CURSOR_SIZE, "%" PRIu64 " %" PRIu64 " %s",
+                   cursor.stage, cursor.last_ticket, cursor.after);
+    return ret_text;
+}
+
 /* Returns a cursor whose stage is at least STAGES if the text is invalid. */
 static struct cursor parse_cursor(const struct queue *q, const char *text)
 {
@@ -399,7 +411,7 @@ static bool reply_with_cursor(const struct turn *turn,
 {
     Hardtack__Jobs__Changed out = HARDTACK__JOBS__CHANGED__INIT;
     const ht_entity_page *page = turn->page;
-    char next[HT_ENTITY_KEY_MAX + 48];
+    char next[CURSOR_SIZE];
 
     if (covered == page->count) {
         cursor.stage += page->next == NULL;
@@ -407,10 +419,8 @@ static bool reply_with_cursor(const struct turn *turn,
     } else if (covered > 0) {
         cursor.after = page->rows[covered - 1].key;
     }
-    (void)snprintf(next, sizeof(next), "%" PRIu64 " %" PRIu64 " %s",
-                   cursor.stage, cursor.last_ticket, cursor.after);
     out.count = count;
-    out.next = cursor.stage < STAGES ? next : out.next;
+    out.next = cursor.stage < STAGES ? text_of(cursor, next) : out.next;
     return hte_turn_reply(turn, &out.base);
 }
 
@@ -445,6 +455,35 @@ cancel_page(struct queue *q, struct turn *turn, struct cursor cursor)
     return !must_wait && reply_with_cursor(turn, cursor, covered, count);
 }
 
+/* Returns whether all jobs of a page were added after the first call. */
+static bool has_only_later_jobs(struct queue *q,
+                                const ht_entity_page *page,
+                                struct cursor cursor)
+{
+    bool is_later = true;
+
+    for (size_t i = 0; is_later && i < page->count; i++) {
+        Job *job = hte_jobs_unpack_job(q, &page->rows[i]);
+
+        is_later = job != NULL && job->id > cursor.last_ticket;
+        ht_message_free(job);
+    }
+    return is_later;
+}
+
+/* Reads the next page without a reply.  Producers add jobs only between our
+ * calls, and could otherwise stay ahead of the cursor for ever. */
+static bool skip_page(struct queue *q, struct turn *turn, struct cursor cursor)
+{
+    Backlog *in = turn->request;
+    char next[CURSOR_SIZE];
+
+    cursor.after = turn->page->next;
+    hte_jobs_must(q, ht_message_set(in, &in->after, text_of(cursor, next)));
+    turn->skips++;
+    return read_stage(turn, cursor);
+}
+
 bool hte_jobs_on_cancel_waiting(struct queue *q, struct turn *turn)
 {
     const Backlog *in = turn->request;
@@ -460,6 +499,11 @@ bool hte_jobs_on_cancel_waiting(struct queue *q, struct turn *turn)
     if (!in->all && hte_jobs_check_lane(&lane) != NULL) {
         return hte_turn_fail(turn, HT_EARGS, hte_jobs_check_lane(&lane));
     }
-    return turn->page != NULL ? cancel_page(q, turn, cursor)
-                              : read_stage(turn, cursor);
+    if (turn->page == NULL) {
+        return read_stage(turn, cursor);
+    }
+    return turn->page->next != NULL && turn->skips < SKIPS_MAX &&
+                   has_only_later_jobs(q, turn->page, cursor)
+               ? skip_page(q, turn, cursor)
+               : cancel_page(q, turn, cursor);
 }
