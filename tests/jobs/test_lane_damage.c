@@ -154,6 +154,30 @@ TEST(test_a_lane_waits_for_its_damaged_head_until_that_is_cancelled)
     farm_test(head_is_damaged, 2, 0);
 }
 
+static void outranked_head_is_damaged(void)
+{
+    unsigned lines;
+
+    chores[0].job = (ht_job){.lane = "x"};
+    chores[1].job = (ht_job){.lane = "x", .priority = 1};
+    EXPECT_OK(farm_enqueue(0));
+    find_place("pending", 0);
+    damage("\xff");
+    EXPECT_OK(farm_enqueue(1));
+    farm_run(3000);
+    lines = farm_logged("HT-ENTITY-ROW");
+    farm_run(30000);
+    EXPECT(lines > 0 && farm_logged("HT-ENTITY-ROW") == lines);
+    cancel_place();
+    EXPECT_OK(farm_serve(WORKER_A, 4));
+    expect_drained(1);
+}
+
+TEST(test_a_damaged_head_is_not_read_again_and_again_to_displace_it)
+{
+    farm_test(outranked_head_is_damaged, 1, 0);
+}
+
 static void running_job_is_damaged(void)
 {
     chores[0].takes_ms = 600000;
