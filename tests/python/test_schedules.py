@@ -66,6 +66,21 @@ class Customer(hardtack.Entity):
         self.post(self.node.queue("q", Biller, key=self.id, cron="0 0 * * *").send, to=self.id)
 
 
+class Subscription(hardtack.Entity):
+    paid: int = 0
+
+    def bill(self) -> None:
+        self.post(self.node.queue("q", Biller, then=self.billed).send, to=self.id)
+
+    def billed(self) -> None:
+        self.paid += 1
+        if self.paid < 3:
+            self.post(self.bill, after=30 * DAY)
+
+    def count(self) -> int:
+        return self.paid
+
+
 class Schedules(Case):
     async def host(self):
         """Returns a host whose clock is at noon, far from the times of the rules."""
@@ -114,6 +129,22 @@ class Schedules(Case):
         await node.advance(days=2)
         await node.queue("q", Old, key="hang").hang.cancel()
         self.assertEqual(old.bills, ["old", "new", "new"])
+
+    async def test_the_clock_does_not_jump_to_its_goal_while_an_ordinary_job_runs(self):
+        node = await self.host()
+        node.host(Subscription)
+        node.work("q", Biller())
+        await node.queue("q", Biller, key="hello").send.enqueue("ann")
+        await node.queue("q", Biller, key="hello").send.result()
+        await node.entity(Subscription, "ann").bill()
+        await node.advance(days=3650)
+        self.assertEqual(await node.entity(Subscription, "ann").count(), 3)
+
+    async def test_a_job_without_a_worker_does_not_hold_up_the_clock(self):
+        node = await self.host()
+        await node.queue("q", Biller).send.enqueue("ann")
+        await node.advance(days=36500)
+        self.assertEqual((await node.entity("hardtack.jobs", "q").Count())["waiting"], 1)
 
     async def test_a_paused_queue_does_not_hold_up_the_clock(self):
         node = await self.host()

@@ -5,8 +5,13 @@
  * The clock stops only for posts, so the queue posts Sweep for the time of its
  * next run.  Before each jump, the manager calls Advance, and the queue replies
  * once no run of a schedule is due or running.  Other jobs do not hold up the
- * clock, since a test may want to see what happens while one of them hangs. */
+ * clock, since a test may want to see what happens while one of them hangs.
+ * They do slow it to a minute for each jump, so that a job can end, and its
+ * entity can post the next one, long before the goal. */
 #include "addons/entity/jobs/queue.h"
+
+/* A queue without workers allows this long for one that is just starting. */
+#define CONNECT_MS 1000
 
 bool hte_jobs_on_advance(struct queue *q, struct turn *turn)
 {
@@ -15,7 +20,10 @@ bool hte_jobs_on_advance(struct queue *q, struct turn *turn)
     if (!turn->sees_errors) {
         return hte_turn_fail(turn, HT_EDENIED, "only the host calls Advance");
     }
-    q->goal_ms = goal->at_ms;
+    if (q->goal_ms != goal->at_ms) {
+        q->goal_ms = goal->at_ms;
+        q->goal_set_ms = ht_now_ms(hte_jobs_node(q));
+    }
     hte_schedules_on_tick(q);
     (void)hte_jobs_stream_new(
         q, &q->advancers, (ht_bytes){&turn->call, sizeof(turn->call)}, turn);
@@ -68,6 +76,31 @@ static bool has_running_run(const struct queue *q)
     return e != NULL;
 }
 
+/* Returns whether a job that is not a run is running, or may start soon. */
+static bool has_other_work(struct queue *q)
+{
+    const State *state = hte_jobs_state(q);
+    bool may_start = state->pending > 0 && !state->is_paused &&
+                     (q->workers != NULL || ht_now_ms(hte_jobs_node(q)) <
+                                                q->goal_set_ms + CONNECT_MS);
+    uint64_t clock_ms = may_start ? hte_jobs_clock(q) : 0;
+
+    for (const struct entry *e = q->running; e != NULL; e = e->hh.next) {
+        if (e->job->schedule == NULL) {
+            return true;
+        }
+    }
+    for (size_t i = 0; may_start && i < HTE_GATE; i++) {
+        for (struct entry *e = hte_level_first(&q->levels[i]);
+             e != NULL && e->is.time_ms <= clock_ms; e = hte_level_next(e)) {
+            if (e->job->schedule == NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 uint64_t hte_jobs_advance_step(struct queue *q, uint64_t due_ms)
 {
     const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
@@ -87,5 +120,6 @@ uint64_t hte_jobs_advance_step(struct queue *q, uint64_t due_ms)
     }
     /* A run that is already due needs no post, since we hold the clock. */
     due_ms = run_ms > 0 ? MIN(due_ms, run_ms) : due_ms;
+    due_ms = has_other_work(q) ? MIN(due_ms, HTE_WAKE_MS) : due_ms;
     return MIN(due_ms, q->goal_ms - now_ms);
 }
