@@ -67,6 +67,32 @@ TEST(test_a_key_gives_each_time_one_run_through_a_rename_and_a_rollback)
     farm_test(rename_and_roll_back, 1, 0);
 }
 
+static void retry_after_a_rename(void)
+{
+    ht_job_schedule schedules[2] = {
+        {.method = "Run", .cron = "* * * * *", .key = "bill", .tries = 1}};
+
+    chores[0].fails = 2; /* Only Run fails. */
+    EXPECT_OK(declare(WORKER_A, schedules));
+    farm_await_starts(0, 1);
+    farm_run(1000);
+    EXPECT(farm_totals().failed == 1);
+    ht_sim_stop(farm.sim, WORKER_A);
+    EXPECT_OK(ht_sim_start(farm.sim, WORKER_A));
+    schedules[0].method = "Defer";
+    schedules[0].cron = "0 0 29 2 *";
+    EXPECT_OK(declare(WORKER_A, schedules));
+    EXPECT(farm_change(false, "", "failed") == 1);
+    farm_await_starts(0, 2);
+    farm_run(1000);
+    EXPECT(farm_totals().failed == 0);
+}
+
+TEST(test_a_failed_run_is_retried_under_its_method_s_new_name)
+{
+    farm_test(retry_after_a_rename, 1, 0);
+}
+
 static void share_a_key(void)
 {
     chores[1].job = (ht_job){.key = "bill", .cron = "* * * * *"};
