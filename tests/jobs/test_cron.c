@@ -92,23 +92,28 @@ TEST(test_a_host_with_other_tzdata_does_not_repeat_a_run)
 
 TEST(test_wrong_rules_and_zones_are_refused)
 {
-    static const char *const wrong[][2] = {{"* * * *", ""},
-                                           {"* * * * * *", ""},
-                                           {"60 * * * *", ""},
-                                           {"5-1 * * * *", ""},
-                                           {"*/90 * * * *", ""},
-                                           {"*/0 * * * *", ""},
-                                           {"0 0 30 2 *", ""},
-                                           {"0 0 * * MONDAY", ""},
-                                           {"* * * * *", "CET"},
-                                           {"* * * * *", "+02:00"},
-                                           {"* * * * *", "Europe/Atlantis"},
-                                           {"* * * * *", "Europe/../UTC"}};
+    static const char *const wrong[][3] = {
+        {"* * * *", "", "five fields"},
+        {"* * * * * *", "", "five fields"},
+        {"@daily", "", "five fields"},
+        {"2 30 * * *", "", "rule's hour"},
+        {"60 * * * *", "", "rule's minute"},
+        {"5-1 * * * *", "", "ascend"},
+        {"*/90 * * * *", "", "step"},
+        {"*/0 * * * *", "", "rule's minute"},
+        {"0 0 30 2 *", "", "no day"},
+        {"0 0 * * MONDAY", "", "rule's weekday"},
+        {"* * * * *", "CET", "such as"},
+        {"* * * * *", "+02:00", "such as"},
+        {"* * * * *", "Europe/Atlantis", "tzdata"},
+        {"* * * * *", "Europe/../UTC", "such as"}};
 
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         Schedule schedule = schedule_of(wrong[i][0], wrong[i][1]);
+        const char *why =
+            hte_cron_advance(&schedule, ms_of("2024-01-01 00:00"));
 
-        CHECK(hte_cron_advance(&schedule, ms_of("2024-01-01 00:00")) != NULL);
+        CHECK(why != NULL && strstr(why, wrong[i][2]) != NULL);
     }
 }
 

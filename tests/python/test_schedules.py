@@ -181,6 +181,11 @@ class Schedules(Case):
         node.spawn(Reporter())
 
     async def test_wrong_schedules_are_refused(self):
+        class Swapped(hardtack.Actor):
+            @hardtack.cron("2 30 * * *")
+            def report(self) -> None:
+                pass
+
         class Twins(hardtack.Actor):
             @hardtack.cron("* * * * *", key="k")
             def one(self) -> None:
@@ -198,7 +203,9 @@ class Schedules(Case):
         node = await self.host()
         with self.assertRaisesRegex(ValueError, "the key 'k'"):
             node.work("q", Twins())
-        with self.assertRaisesRegex(TypeError, "to"):
+        with self.assertRaisesRegex(TypeError, "cannot have a schedule.*to"):
             node.work("q", Needy())
+        with self.assertRaisesRegex(ValueError, "Swapped.report: the cron rule's hour"):
+            node.work("q", Swapped())
         with self.assertRaisesRegex(ValueError, "tzdata"):
             node.queue("q", Biller, key="k", cron="* * * * *", zone="Europe/Atlantis")
