@@ -454,7 +454,7 @@ TEST(test_a_commit_is_stored_along_with_the_error_that_ends_the_actor)
     CHECK_OK(RUN("tick reply"));
     before = way_number(A);
     START("try commit debit fail", .key = "key");
-    while (way_number(A) == before) {
+    while (way_number(A) == before && !last->ended) {
         world_run(1);
     }
     outage(1000);
