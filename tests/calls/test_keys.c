@@ -117,6 +117,143 @@ TEST(test_an_ordinary_actor_does_not_see_the_key)
     CHECK(bank.till.debit == 7 && !bank.has_metadata);
 }
 
+/* The entity cannot tell whether so old a call has been executed, and it never
+ * will. */
+TEST(test_retries_end_once_their_key_may_be_forgotten)
+{
+    const uint64_t began_ms = ht_sim_now_ms(sim);
+    const ht_dest to = {.name = ANN,
+                        .timeout_ms = 15 * 60000,
+                        .tries = HT_INFINITE,
+                        .retry = HT_RETRY_FAILED,
+                        .pause_ms = 30000,
+                        .pause_max_ms = 30000};
+
+    CHECK_ERR(transfer(&to, -1), HT_EFAILED);
+    CHECK(strstr(ht_reason(), "too long ago") != NULL);
+    CHECK(ht_sim_now_ms(sim) - began_ms < 12 * 60000);
+}
+
+/* ---- Hardtack's retries, with `interleave` ------------------------------- */
+
+#define LOBBY "lobby/main"
+
+static struct lobby {
+    ht_call waiter; /* the latest Wait or Poll */
+    unsigned begun, cancels;
+    ht_call_id id;
+    ht_err result;
+} lobby;
+
+static void count_cancel(ht_actor *, ht_call, ht_err, void *)
+{
+    lobby.cancels++;
+}
+
+/* Wait and Poll stay open until Wake answers them, and Poll watches for its
+ * cancellation.  Debit only makes a change. */
+static ht_err lobby_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *method = ht_msg_variant(msg);
+
+    if (strcmp(method, "Wait") == 0 || strcmp(method, "Poll") == 0) {
+        lobby.waiter = call;
+        lobby.begun++;
+        return method[0] == 'P'
+                   ? ht_call_watch(self, call, count_cancel, NULL, NULL)
+                   : HT_OK;
+    }
+    (void)debit_by(1);
+    if (strcmp(method, "Wake") == 0) {
+        (void)ht_reply_ok(self, lobby.waiter, NULL, 0);
+    }
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static void note_reply(ht_actor *, const ht_reply *reply, void *)
+{
+    lobby.result = reply->err;
+}
+
+static void tell_lobby(const char *method)
+{
+    ht_reply reply = {};
+
+    CHECK_OK(ht_ask_wait(HOST, &(ht_dest){.name = LOBBY, .timeout_ms = 2000},
+                         method, NULL, 0, &reply));
+    ht_reply_fini(&reply);
+}
+
+struct visit {
+    const char *method;
+    uint32_t try_ms;
+};
+
+static ht_err begin_visit(ht_actor *self, void *arg)
+{
+    const struct visit *visit = arg;
+
+    return ht_ask_async(self,
+                        TO(.name = LOBBY, .tries = HT_INFINITE,
+                           .try_ms = visit->try_ms, .retry = HT_RETRY_LOST),
+                        visit->method, NULL, 0, note_reply, NULL, &lobby.id);
+}
+
+static ht_err cancel_visit(ht_actor *self, void *)
+{
+    return ht_call_cancel(self, lobby.id);
+}
+
+/* Starts a call with retries to an interleaved entity, and returns its
+ * caller. */
+static ht_probe *visit_lobby(const char *method, uint32_t try_ms)
+{
+    static const ht_behavior behavior = {.handle = lobby_handle};
+    ht_probe *probe = ht_probe_new(sim, 1, NULL);
+
+    lobby = (struct lobby){.result = HT_EBUSY};
+    CHECK_OK(ht_entity_host(
+        HOST,
+        &(ht_entity_type){.actor = {.name = "lobby", .behavior = &behavior},
+                          .state = &bank__book__descriptor,
+                          .shards = 1,
+                          .interleave = true}));
+    ht_sim_run(sim, 5000);
+    tell_lobby("Debit");
+    CHECK_OK(ht_probe_run(probe, begin_visit, &(struct visit){method, try_ms}));
+    ht_sim_run(sim, 500);
+    assert_int_equal(lobby.begun, 1);
+    return probe;
+}
+
+TEST(test_an_interleaved_call_with_retries_can_be_cancelled)
+{
+    CHECK_OK(ht_probe_run(visit_lobby("Poll", 0), cancel_visit, NULL));
+    ht_sim_run(sim, 100);
+    assert_int_equal(lobby.cancels, 1);
+}
+
+TEST(test_a_retry_that_awaits_its_first_attempt_holds_up_no_other_call)
+{
+    (void)visit_lobby("Wait", 1000);
+    ht_sim_run(sim, 1000);
+    tell_lobby("Wake");
+    ht_sim_run(sim, 100);
+    CHECK_OK(lobby.result);
+    assert_int_equal(lobby.begun, 1);
+}
+
+/* The other call's change may have been made for this call, so the entity
+ * remembers the timeout.  Further retries would only get that again. */
+TEST(test_retries_end_once_a_timeout_is_remembered)
+{
+    (void)visit_lobby("Wait", 7000);
+    tell_lobby("Debit");
+    ht_sim_run(sim, 8000);
+    CHECK_ERR(lobby.result, HT_ECANCELLED);
+    assert_int_equal(lobby.begun, 1);
+}
+
 /* ---- the program's keys -------------------------------------------------- */
 
 TEST(test_a_key_outlasts_a_restart_and_belongs_to_one_request)
@@ -178,7 +315,8 @@ TEST(test_a_key_is_text_of_up_to_255_bytes)
 /* A routing key may come from a web client. */
 TEST(test_metadata_cannot_pose_as_a_key)
 {
-    static const char mark[] = HTI_KEY_MARK "\0p0 k";
+    static const char mark[] = HTI_KEY_MARK "\0"
+                                            "0 k";
     ht_msg *msg;
 
     CHECK_OK(ht_msg_new("Note", NULL, 0, &msg));
