@@ -70,6 +70,23 @@ static void crash(const char *how)
     *forbidden = 1;
 }
 
+static void ignore_reply(ht_actor *, const ht_reply *, void *)
+{
+}
+
+/* Passes a call from a to b, and from there to c, which crashes. */
+static ht_err relay(ht_actor *self)
+{
+    const bool is_first = strcmp(ht_entity_id(), "a") == 0;
+    const ht_dest to = {.name = is_first ? "bomb/b" : "bomb/c",
+                        .tries = is_first ? 3 : 0,
+                        .retry = is_first ? HT_RETRY_LOST : 0};
+
+    diary__page__change()->count++;
+    return ht_ask_async(self, &to, is_first ? "Relay" : "Write", NULL, 0,
+                        ignore_reply, NULL, NULL);
+}
+
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     const char *method = ht_msg_variant(msg);
@@ -83,6 +100,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
         MUST(ht_entity_post(&post) == HT_OK);
     } else if (strcmp(method, "Count") != 0 && host != 0) {
         reruns++;
+    } else if (strcmp(method, "Relay") == 0) {
+        return relay(self);
     } else if (strcmp(method, "Count") != 0) {
         diary__page__change()->count++;
         crash(method);
@@ -246,6 +265,14 @@ TEST(test_a_crash_fails_its_call_and_changes_nothing)
     expect_crash("Write", SIGSEGV);
     CHECK_OK(ht_entity_host(node, &type));
     CHECK_OK(ask("Count").err);
+    CHECK(ask("Count").count == 0 && reruns == 0);
+}
+
+TEST(test_a_crash_fails_the_calls_of_the_entities_that_led_to_it)
+{
+    start((struct steps){});
+    expect_crash("Relay", SIGSEGV);
+    CHECK_OK(ht_entity_host(node, &type));
     CHECK(ask("Count").count == 0 && reruns == 0);
 }
 

@@ -4,8 +4,8 @@
  * actor's last letter with the error HTE_CRASHED.
  *
  * A *culprit* is the entity that crashed, or an entity on this node whose post
- * it was handling.  Only culprits are still written.  The process may die once
- * each of them has stored its changes and sent its replies. */
+ * or call it was handling.  Only culprits are still written.  The process may
+ * die once each of them has stored its changes and sent its replies. */
 #ifndef HTE_ENTITY_WORK_CRASH_H
 #define HTE_ENTITY_WORK_CRASH_H
 
@@ -16,7 +16,8 @@
  * the sender runs release 0.13.0. */
 ht_err hte_crash_error(const struct hte_request *request);
 
-/* Records that the entity's actor has crashed this process. */
+/* Records that the entity's actor has crashed this process, and fails the
+ * requests of the local entities that are waiting for it. */
 void hte_crash_begin(struct hte_entity *e);
 /* Makes the entity a culprit, if this process is dying. */
 void hte_crash_involve(struct hte_entity *e);
