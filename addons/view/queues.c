@@ -66,6 +66,12 @@ static bool is_held_up(const struct htv_queue *queue, uint64_t *ret_jobs)
            current(queue)->held_up_ms >= HELD_UP_MS;
 }
 
+static bool has_stalled(const struct htv_queue *queue, uint64_t *ret_jobs)
+{
+    *ret_jobs = 0;
+    return current(queue)->stalled_schedules > 0;
+}
+
 static bool is_damaged(const struct htv_queue *queue, uint64_t *ret_jobs)
 {
     *ret_jobs = 0;
@@ -88,6 +94,8 @@ const struct htv_queue_trouble htv_queue_troubles[] = {
     {"late", "is far behind", "are far behind", is_late},
     {"held up", "has a lane that is held up", "have a lane that is held up",
      is_held_up},
+    {"stalled schedule", "has a schedule that does not run",
+     "have a schedule that does not run", has_stalled},
     {"paused", "is paused", "are paused", is_paused},
     {},
 };

@@ -124,12 +124,14 @@ static void lack_the_zone(void)
     for (unsigned runs = 0; runs < 2; runs++) {
         EXPECT(setenv("TZDIR", "/nonexistent", 1) == 0);
         farm_run(150000);
+        EXPECT(farm_totals().stalled_schedules == 1);
         EXPECT(unsetenv("TZDIR") == 0);
         EXPECT(chores[0].starts == runs &&
                farm_logged("HT-JOB-UNPLANNED") == 1);
         farm_run(runs == 0 ? 3000 : 0);
     }
     farm_await_starts(0, 2);
+    EXPECT(farm_totals().stalled_schedules == 0);
 }
 
 TEST(test_a_host_that_lacks_a_zone_keeps_trying_and_logs_that_once)

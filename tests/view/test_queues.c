@@ -42,6 +42,12 @@ TEST(test_slow_and_damaged_queues_need_attention)
                    "queue held has a lane that is held up 0;");
 }
 
+TEST(test_a_schedule_that_does_not_run_needs_attention)
+{
+    add("q")->stalled_schedules = 1;
+    check_concerns("queue q has a schedule that does not run 0;");
+}
+
 TEST(test_busy_and_idle_queues_do_not_need_attention)
 {
     Hardtack__Jobs__Totals *busy = add("busy"), *delayed = add("delayed");
