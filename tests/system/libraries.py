@@ -16,7 +16,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # Headers that are not of libhardtack itself.
 LIBRARIES = {"gateway": "hardtack-gateway", "token": "hardtack-gateway", "raft": "hardtack-raft", "kv": "hardtack-raft",
-             "entity.h": "hardtack-entity", "jobs": "hardtack-entity", "postgres": "hardtack-postgres", "test": "hardtack-test"}
+             "entity.h": "hardtack-entity", "jobs.h": "hardtack-entity", "postgres": "hardtack-postgres", "test": "hardtack-test"}
 
 
 def offered(build):
