@@ -15,7 +15,7 @@
 #include "base/text/node_name.h"
 #include "base/text/utf8.h"
 
-#define IDS_PAGE  500
+#define SCAN_PAGE 500
 #define ANSWER_MS 5000
 /* We keep each queue's reply to Count, so its size needs a limit. */
 #define TOTALS_BYTES_MAX 1024
@@ -25,6 +25,8 @@
  * least QUEUE_MS for each queue.  That limits the load on a large cluster. */
 #define PERIOD_MS_MIN 1000
 #define QUEUE_MS      4
+/* That time after the listing was denied.  Its receiver logs each denial. */
+#define DENIED_MS 60000
 /* Once a pass has overrun its period by this long, the queues that it has not
  * reached count as out of date. */
 #define OVERRUN_MS 5000
@@ -40,13 +42,15 @@ struct htv_census {
     bool is_between;  /* the caller is the node between us and that host */
     bool must_relay;  /* such a caller has turned out not to know the queues */
     bool has_counted; /* a pass has ended since the table was emptied */
+    bool is_denied;   /* the last listing was denied */
     bool is_running;  /* a pass is in progress */
     uint64_t pass;    /* the number of the current or last pass */
     uint64_t began_ms;
-    /* The names that this pass has listed so far.  They enter the table
-     * together, so that it stays sorted. */
+    /* The queues that this pass has listed so far, with the totals of those
+     * that are idle.  They enter the table together, so that it stays sorted.
+     */
     struct htv_queues listed;
-    char after[HTV_QUEUE_NAME_BYTES]; /* the last of those names */
+    char after[HTV_QUEUE_NAME_BYTES]; /* where the next page starts */
     struct htv_queue *next;           /* the next queue to count */
     size_t calls;                     /* Count calls in flight */
 };
@@ -233,7 +237,9 @@ static void count_more(struct htv_census *c)
 {
     for (; c->next != NULL && c->calls < CALLS_MAX;
          c->next = c->next->hh.next) {
-        count_one(c, c->next);
+        if (!c->next->is_idle) {
+            count_one(c, c->next);
+        }
     }
     if (c->calls == 0) {
         c->is_running = c->queues->is_counting = false;
@@ -243,37 +249,98 @@ static void count_more(struct htv_census *c)
 
 /* ---- listing ------------------------------------------------------------- */
 
-/* Lists the queues that have workers.  A queue is not stored until its first
- * job, so until then it is known only from its host's metrics. */
-static void list_served(struct htv_census *c, const struct htv_seen *seen)
+/* Lists a stored queue.  It is idle unless its record shows any sign of work.
+ */
+static void list_stored(struct htv_census *c,
+                        const Hardtack__Entity__Entry *entry)
+{
+    struct htv_queue *queue = htv_queues_add(&c->listed, entry->id);
+    Hardtack__Jobs__State *state =
+        hardtack__jobs__state__unpack(NULL, entry->data.len, entry->data.data);
+
+    if (queue != NULL && queue->totals == NULL && state != NULL &&
+        entry->fault[0] == '\0' && entry->last_post == 0 && !state->is_paused &&
+        (state->pending | state->failed | state->undelivered) == 0) {
+        queue->totals =
+            hardtack__jobs__totals__unpack(NULL, 0, (const uint8_t *)"");
+        queue->is_idle = queue->totals != NULL;
+    }
+    ht_message_free(state);
+}
+
+/* Lists the queues for which a node's metrics show workers or jobs.  A queue is
+ * not stored until its first job, and its workers never are.  Returns false if
+ * the node has left out some queues that have workers. */
+static bool list_awake(struct htv_census *c, const struct htv_seen *seen)
 {
     const Hardtack__Admin__StatusReply *status = htv_seen_status(seen);
     char name[HTV_LABEL_BYTES];
+    struct htv_queue *queue;
 
     for (size_t i = 0; i < status->n_metrics; i++) {
         const Hardtack__Admin__Metric *metric = status->metrics[i];
 
-        if (strcmp(metric->name, "hardtack_jobs_workers") == 0 &&
-            metric->value > 0 && htv_label(metric->labels, "queue", name)) {
-            (void)htv_queues_add(&c->listed, name);
+        if (hti_begins(metric->name, "hardtack_jobs_") && !metric->counter &&
+            metric->value > 0 && htv_label(metric->labels, "queue", name) &&
+            (queue = htv_queues_add(&c->listed, name)) != NULL) {
+            queue->is_idle = false;
         }
+    }
+    for (size_t i = 0;
+         seen->state == HTI_SEEN_UP && i < seen->now.look->n_cut_metrics; i++) {
+        if (strcmp(seen->now.look->cut_metrics[i], "hardtack_jobs_workers") ==
+            0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Gives a queue of the table the totals from the listing, if it is idle.  One
+ * that had workers is counted once more, in case its host is silent. */
+static void update_queue(struct htv_census *c,
+                         struct htv_queue *queue,
+                         struct htv_queue *listed,
+                         bool knows_workers)
+{
+    queue->is_idle = listed->is_idle && knows_workers &&
+                     (queue->totals == NULL || queue->totals->workers == 0);
+    if (queue->is_idle) {
+        ht_message_free(queue->totals);
+        queue->totals = listed->totals;
+        listed->totals = NULL;
+        queue->counted_ms = c->began_ms;
+        queue->asked_pass = c->pass;
+        queue->error[0] = '\0';
     }
 }
 
 /* Removes the queues that are gone from the table, and adds the new ones.
- * Nothing is removed unless the listing `is_whole`. */
-static void update_table(struct htv_census *c, bool is_whole)
+ * Nothing is removed if the listing has failed, for the reason `why`. */
+static void update_table(struct htv_census *c, const char *why)
 {
     struct htv_queue *queue;
+    bool knows_workers = c->has_host;
 
+    for (const struct htv_seen *seen = c->survey->nodes; seen != NULL;
+         seen = seen->hh.next) {
+        knows_workers &= list_awake(c, seen);
+    }
     for (queue = c->queues->all; queue != NULL; queue = queue->hh.next) {
-        if (!is_whole || htv_queues_find(&c->listed, queue->name) != NULL) {
+        if (why != NULL || htv_queues_find(&c->listed, queue->name) != NULL) {
             queue->listed_pass = c->pass;
         }
+        if (why != NULL && queue->is_idle) {
+            set_error(queue->error, why);
+        }
     }
+    set_error(c->queues->error, why != NULL ? why : c->listed.error);
     htv_queues_prune(c->queues, c->pass);
-    for (queue = c->listed.all; queue != NULL; queue = queue->hh.next) {
-        (void)htv_queues_add(c->queues, queue->name);
+    for (auto listed = c->listed.all; listed != NULL;
+         listed = listed->hh.next) {
+        if ((queue = htv_queues_add(c->queues, listed->name)) != NULL) {
+            update_queue(c, queue, listed, knows_workers);
+        }
     }
     htv_queues_prune(c->queues, 0);
 }
@@ -282,12 +349,7 @@ static void update_table(struct htv_census *c, bool is_whole)
  * failed, or is NULL. */
 static void end_listing(struct htv_census *c, const char *why)
 {
-    for (const struct htv_seen *seen = c->survey->nodes; seen != NULL;
-         seen = seen->hh.next) {
-        list_served(c, seen);
-    }
-    set_error(c->queues->error, why != NULL ? why : c->listed.error);
-    update_table(c, why == NULL);
+    update_table(c, why);
     htv_queues_prune(&c->listed, UINT64_MAX);
     c->queues->is_counting = false;
     for (struct htv_queue *q = c->queues->all; q != NULL; q = q->hh.next) {
@@ -306,27 +368,29 @@ static void end_without_queues(struct htv_census *c, const char *why)
 
 static void list_page(struct htv_census *c);
 
-static void on_ids(ht_actor *, const ht_reply *reply, void *arg)
+static void on_page(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct htv_census *c = arg;
-    Hardtack__Entity__IdsReply *page =
-        read_reply(reply, &hardtack__entity__ids_reply__descriptor);
-    unsigned before = HASH_COUNT(c->listed.all);
+    Hardtack__Entity__ScanReply *page =
+        read_reply(reply, &hardtack__entity__scan_reply__descriptor);
 
-    for (size_t i = 0; page != NULL && i < page->n_ids; i++) {
-        (void)htv_queues_add(&c->listed, page->ids[i]);
-        (void)hti_utf8_copy(c->after, sizeof(c->after), page->ids[i], SIZE_MAX);
+    for (size_t i = 0; page != NULL && i < page->n_entries; i++) {
+        list_stored(c, page->entries[i]);
     }
+    c->is_denied = reply->err == HT_EDENIED;
     if (c->is_between && !c->must_relay &&
         (reply->err == HT_ENOPROC || reply->err == HT_EARGS)) {
         c->must_relay = true;
         choose_caller(c);
         list_page(c);
-    } else if (reply->err == HT_EARGS) { /* no node has ever hosted queues */
+    } else if (reply->err == HT_EARGS || c->is_denied) {
+        /* HT_EARGS means that no node has ever hosted queues. */
         end_without_queues(c, why_unread(reply));
     } else if (page == NULL) {
         end_listing(c, why_unread(reply));
-    } else if (page->more && HASH_COUNT(c->listed.all) > before) {
+    } else if (page->more && c->listed.error[0] == '\0' &&
+               strncmp(page->last, c->after, sizeof(c->after) - 1) > 0) {
+        (void)hti_utf8_copy(c->after, sizeof(c->after), page->last, SIZE_MAX);
         list_page(c);
     } else {
         end_listing(c, NULL);
@@ -336,13 +400,14 @@ static void on_ids(ht_actor *, const ht_reply *reply, void *arg)
 
 static void list_page(struct htv_census *c)
 {
-    Hardtack__Entity__IdsRequest request = HARDTACK__ENTITY__IDS_REQUEST__INIT;
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
     const char *why;
 
     request.type = (char *)HT_JOBS_TYPE;
     request.after = c->after;
-    request.limit = IDS_PAGE;
-    why = call(c, "Ids", &request.base, on_ids, c, NULL);
+    request.limit = SCAN_PAGE;
+    why = call(c, "Scan", &request.base, on_page, c, NULL);
     if (why != NULL) {
         end_without_queues(c, why);
     }
@@ -352,7 +417,8 @@ static void list_page(struct htv_census *c)
 
 static uint64_t period_ms(const struct htv_census *c)
 {
-    return MAX(PERIOD_MS_MIN, (uint64_t)QUEUE_MS * HASH_COUNT(c->queues->all));
+    return MAX(c->is_denied ? DENIED_MS : PERIOD_MS_MIN,
+               (uint64_t)QUEUE_MS * HASH_COUNT(c->queues->all));
 }
 
 static void begin_pass(struct htv_census *c)

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* census.h - keeps a survey's table of job queues (queues.h) up to date.
  *
- * The *census* works in *passes*.  Like `hardtack jobs`, a pass lists the
- * stored queues page by page, and then calls the Count method of each.  A
- * queue's metrics would not do, because they exist only while it is awake.  A
+ * The *census* works in *passes*.  A pass reads the states of the stored queues
+ * page by page, and then calls the Count method of each queue that is not idle.
+ * A queue's metrics would not do, because they exist only while it is awake.  A
  * pass may outlast many of the survey's rounds, and does not hold them up.
+ *
+ * A queue is *idle* if it has no jobs, posts or workers, and is not paused.
+ * Count would wake it, and so add to its host's memory and metrics.
  *
  * A census is part of an actor's state.  Call these functions only from that
  * actor's callbacks. */

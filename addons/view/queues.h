@@ -21,6 +21,7 @@ struct htv_queue {
     uint64_t counted_ms;            /* when that reply arrived */
     uint64_t listed_pass;           /* the last pass that found this queue */
     uint64_t asked_pass;            /* the last pass whose Count has ended */
+    bool is_idle; /* `totals` comes from the storage, and not from Count */
     /* Why `totals` is missing or out of date, or "". */
     char error[HTV_QUEUE_ERROR_BYTES];
     char name[];

@@ -34,7 +34,8 @@ const char *htv_reply_reason(const ht_reply *reply)
  * apart are distinguished, and all others become HT_EFAILED. */
 static ht_err error_named(const char *name)
 {
-    static const ht_err known[] = {HT_ENOPROC, HT_ENOVARIANT, HT_EARGS};
+    static const ht_err known[] = {HT_ENOPROC, HT_ENOVARIANT, HT_EARGS,
+                                   HT_EDENIED};
 
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
         if (strcmp(name, ht_errname(known[i])) == 0) {

@@ -253,8 +253,8 @@ const STEPS = {
       it.scene.keep("truth-top", screen);
       return /3 of 3 nodes up/.test(screen) && rest.test(screen);
     }, SLOW_MS);
-    for (const node of [it.a, it.b, it.c]) assert.ok(node.log().split(/HT-NODE-ADMIN .*what="(?:Call|Ids)/).length < MANY / 10, `${node.name} logs the counting`);
-    assert.doesNotMatch(it.a.log(), /what="Ids/);
+    for (const node of [it.a, it.b, it.c]) assert.ok(node.log().split(/HT-NODE-ADMIN .*what="(?:Call|Scan)/).length < MANY / 10, `${node.name} logs the counting`);
+    assert.doesNotMatch(it.a.log(), /what="Scan/);
   },
 
   async "a logout leaves nothing in the page"(it) {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`hardtack top` that is started after something has happened."""
+import json
 import os
 import re
 import signal
@@ -115,3 +116,32 @@ def queues_of_a_peer(scene, *storage):
     host.sees(front)
     host.run("call", "hardtack.jobs/lonely", "Add", '{"service": "Mailer", "method": "Send"}')
     until("top says so", lambda: concerns(front.run("top", "--once", "--interval", "200ms").out) == [("queue lonely has no worker", "1 job")])
+
+
+@scenario
+def top_wakes_no_idle_queue(scene):
+    """Each queue that is awake adds to its host's memory and metrics, and a host of 0.13.0 with too many is called silent."""
+    options = ("--load", scene.plugin("mail") + ":host", "--kv-directory", "store", "--kv-bootstrap")
+    host = scene.node("host", *options)
+    host.run("call", "hardtack.jobs/lonely", "Add", '{"service": "Mailer", "method": "Send"}')
+    host.run("entities", "import", "hardtack.jobs", stdin=b'{"id": "idle", "state": {"last_ticket": "1"}}\n')
+    until("top says so", lambda: concerns(host.run("top", "--once", "--interval", "200ms").out) == [("queue lonely has no worker", "1 job")])
+    metrics = host.run("status", "--json").json()["metrics"]
+    equal([m["labels"] for m in metrics if m["name"] == "hardtack_jobs_waiting"], ['queue="lonely"'])
+
+
+@scenario
+def a_restricted_dashboard_asks_for_the_queues_once(scene):
+    """The hub has entities but no job queues, so the refusal to list those is no concern."""
+    scene.run("cookie", "-o", "edge-cookie")
+    rules = "[role edge]\ncookie_file = edge-cookie\nnames = edge@*\n[allow edge]\nrole = edge\ntargets = send hardtack.admin, send hardtack.users\n"
+    hub = scene.node("hub", "--cookie-file", scene.make_cookie(), "--entities-alone", "--load", scene.plugin("entity"),
+                     config=scene.write("hub.conf", rules))
+    edge = scene.node("edge", "--cookie-file", "edge-cookie", "--connect", hub.address(), "--gateway-port", "any", "--dashboard", "local")
+    hub.sees(edge)
+    view = {"tick": "0"}
+    for _ in range(3):
+        view = edge.run("call", "hardtack.dashboard", "View", json.dumps({"after": view["tick"]})).json()
+    equal([node["state"] for node in view["nodes"]], ["up", "up"])
+    equal(view.get("concerns", []), [])
+    equal(hub.peers()[edge.full]["dropped"], 1)
