@@ -7,6 +7,7 @@
 #define HTI_ACTOR_SEND_MESSAGE_H
 
 #include "actor/mailbox/item.h"
+#include "actor/state/releasing.h"
 
 /* Returns whether an error from a handler merely rejects the message, rather
  * than ending the actor. */
@@ -71,6 +72,9 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
  * this. */
 static inline ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
 {
+    if (HTI_SELDOM(msg->item.timed)) {
+        hti_layer_resume(a, msg->item.cause);
+    }
     if (HTI_SELDOM(msg->item.traced)) {
         return hti_traced_run(a, msg);
     }
