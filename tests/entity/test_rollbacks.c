@@ -113,6 +113,28 @@ static void post(const char *name, const char *words, uint64_t after_ms)
                                                  .after_ms = after_ms}));
 }
 
+/* Makes the rest of a script run in the handler of a delayed message. */
+static void remind(struct part *part)
+{
+    ht_actor *self = ht_current();
+    ht_msg *msg;
+
+    CHECK_OK(ht_msg_new("Remind", &part, sizeof(part), &msg));
+    CHECK_OK(ht_send_after(self, 200, ht_self(self), &msg, NULL));
+}
+
+static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct part *part;
+
+    if (strcmp(ht_msg_variant(msg), "Remind") != 0) {
+        return ht_serve(self, msg, call);
+    }
+    memcpy(&part, ht_msg_args(msg).data, sizeof(part));
+    go_on(part);
+    return HT_OK;
+}
+
 /* Starts the wait that a word names.  Returns false if it names none. */
 static bool start_wait(const char *word, struct part *part)
 {
@@ -129,6 +151,8 @@ static bool start_wait(const char *word, struct part *part)
         CHECK_OK(ht_entity_kept(on_done, part));
     } else if (IS("nap") || IS("sleep")) {
         CHECK_OK(ht_timer_start(self, IS("nap") ? 200 : 500, 0, part, NULL));
+    } else if (IS("remind")) {
+        remind(part);
     } else if (IS("show")) {
         CHECK_OK(ht_entity_list_rows(NULL, show, part->call));
     } else if (IS("post")) {
@@ -273,7 +297,7 @@ static void start_till(unsigned options)
 {
     static const Till__Till_Service service = TILL__TILL__INIT(till_);
     static const ht_behavior behavior = {.init = on_init,
-                                         .handle = ht_serve,
+                                         .handle = on_message,
                                          .on_event = on_event,
                                          .service = &service.base};
 
@@ -364,6 +388,38 @@ TEST(test_the_work_that_a_call_has_started_is_undone_too)
     REFUSED("nap debit fail");
     assert_int_equal(watched.lines, 1);
     assert_int_equal(till.wakes, 1);
+    CHECK_KEEPS("tries=1");
+}
+
+TEST(test_a_delayed_message_to_itself_belongs_to_the_call_that_sent_it)
+{
+    start_till(0);
+    REFUSED("remind debit fail");
+    CHECK_OK(RUN("remind tick evict | reply"));
+    REFUSED("hold");
+    CHECK_KEEPS("ticks=1");
+}
+
+TEST(test_a_stream_that_fails_in_its_handler_changes_nothing)
+{
+    static const struct {
+        const char *words;
+        uint32_t items;
+    } cases[] = {{"stream item debit row fail", 0},
+                 {"stream debit item fail", 0},
+                 {"stream item touch item fail", 2},
+                 {"stream try commit item fail", 1}};
+    static struct world_reader readers[4];
+
+    start_till(STREAMS);
+    for (size_t i = 0; i < 4; i++) {
+        readers[i] = (struct world_reader){.name = A};
+        world_open(0, &readers[i], SCRIPT(cases[i].words));
+        world_run(1000);
+        CHECK(readers[i].ended);
+        CHECK_ERR(readers[i].err, HT_EREFUSED);
+        assert_int_equal(readers[i].items, cases[i].items);
+    }
     CHECK_KEEPS("tries=1");
 }
 
@@ -496,6 +552,35 @@ TEST(test_a_change_on_top_of_a_failed_one_is_lost_with_the_actor)
     assert_int_equal(watched.lines, 1);
     assert_string_equal(shown(), "");
     assert_int_equal(till.wakes, 2);
+}
+
+TEST(test_an_older_timer_does_not_commit_the_change_of_a_call_that_fails)
+{
+    start_till(0);
+    CHECK_OK(RUN("nap tick commit | reply"));
+    REFUSED("debit sleep fail");
+    assert_int_equal(watched.lines, 1);
+    assert_string_equal(shown(), "");
+    CHECK_OK(RUN("nap tick kept try | reply"));
+    REFUSED("debit sleep fail");
+    assert_string_equal(shown(), "");
+    CHECK_OK(RUN("nap tick kept try | reply"));
+    CHECK_OK(RUN("debit sleep reply"));
+    world_run(1000);
+    CHECK_KEEPS("debits=1 tries=1 ticks=1");
+}
+
+TEST(test_a_timer_commits_for_a_call_that_only_it_can_finish)
+{
+    start_till(0);
+    CHECK_OK(RUN("nap try commit evict | reply"));
+    REFUSED("note hold");
+    CHECK_OK(RUN("nap kept release | reply"));
+    CHECK_OK(RUN("debit hold"));
+    CHECK_OK(RUN("nap kept release | reply"));
+    CHECK_OK(RUN("debit hold sleep"));
+    assert_int_equal(till.wakes, 1);
+    CHECK_KEEPS("debits=2 tries=1 note=1");
 }
 
 /* The timer may have worked for the call, whose caller will now try again. */

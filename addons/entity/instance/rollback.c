@@ -126,8 +126,28 @@ static void save(struct instance *instance, enum hte_fate fate)
     hte_savepoint_move(instance);
 }
 
+/* Returns whether a callback of the call with this tag is still to come, or a
+ * read that may return its rows. */
+static bool
+has_work(const ht_actor *self, const struct instance *instance, uint64_t tag)
+{
+    return hte_instance_has_read_of(instance, tag) ||
+           hte_instance_has_kept_of(instance, tag) || ht_has_work_of(self, tag);
+}
+
+bool hte_rollback_is_half_done(const ht_actor *self,
+                               const struct instance *instance)
+{
+    return instance->call.has_changes &&
+           has_work(self, instance, instance->end->number);
+}
+
 void hte_rollback_commit(ht_actor *self, struct instance *instance)
 {
+    if (instance->layer.cause != instance->end->number &&
+        hte_rollback_is_half_done(self, instance)) {
+        return;
+    }
     hte_instance_compare(self, instance);
     /* A pointer to a variable that has gone would commit garbage. */
     if (instance->changed) {
@@ -141,8 +161,7 @@ void hte_rollback_commit(ht_actor *self, struct instance *instance)
     instance->is_checked = false;
 }
 
-/* Returns whether anything has changed since the savepoint. */
-static bool has_changed(const struct instance *instance)
+bool hte_rollback_has_changed(const struct instance *instance)
 {
     return has_unsaved(&instance->changes) || has_unsaved(&instance->others) ||
            (instance->changed &&
@@ -156,8 +175,8 @@ void hte_rollback_note_callback(struct instance *instance)
     if (instance->call.has_changes) {
         instance->call.is_mixed |= instance->is_touched && !belongs;
     } else if (belongs) {
-        instance->call.has_changes = has_changed(instance);
-    } else if (has_changed(instance)) {
+        instance->call.has_changes = hte_rollback_has_changed(instance);
+    } else if (hte_rollback_has_changed(instance)) {
         save(instance, HTE_SPARED);
         instance->changed = false;
     } else {
@@ -191,9 +210,7 @@ static bool can_go_on(ht_actor *self, struct instance *instance, uint64_t tag)
 {
     return ht_state(self) == instance->arg &&
            (instance->saved != NULL || instance->state == NULL) &&
-           !hte_instance_has_read_of(instance, tag) &&
-           !hte_instance_has_kept_of(instance, tag) &&
-           !ht_has_work_of(self, tag);
+           !has_work(self, instance, tag);
 }
 
 /* Undoes the changes of a failed call.  Discarding the changes of another
@@ -206,7 +223,7 @@ static void undo(ht_actor *self,
     bool is_cut_short =
         failure->err == HT_ECANCELLED || failure->err == HT_ETIMEDOUT ||
         (failure->number & HTE_TAG_POST) != 0 || instance->was_refused;
-    bool has_changes = has_changed(instance);
+    bool has_changes = hte_rollback_has_changed(instance);
     bool loses_others = (has_changes && instance->call.is_mixed) ||
                         (is_cut_short && instance->call.has_spared);
 

@@ -12,9 +12,14 @@
  * stored before the call ends, because they may have been made on its behalf,
  * and a crash would then have them made twice.
  *
+ * A call is *half done* while it has uncommitted changes and waits for work of
+ * its own.  No other callback can then commit or store anything, since that
+ * would include the call's changes.  A call without such work can be finished
+ * only by other callbacks, so their commits count as its own.
+ *
  * A call is *cut short* if it is cancelled or times out, if it is a post, or if
- * it fails after one of its posts or rows was refused.  It is then half done or
- * will be repeated, so its failure discards the spared changes too.
+ * it fails after one of its posts or rows was refused.  It is then unfinished
+ * or will be repeated, so its failure discards the spared changes too.
  *
  * Everything here runs in the entity's actor. */
 #ifndef HTE_ENTITY_INSTANCE_ROLLBACK_H
@@ -24,8 +29,13 @@
 
 /* Makes the present moment the one to which a rollback returns. */
 void hte_savepoint_move(struct instance *instance);
+/* Returns whether the open call is half done. */
+bool hte_rollback_is_half_done(const ht_actor *self,
+                               const struct instance *instance);
 /* Implements ht_entity_commit(). */
 void hte_rollback_commit(ht_actor *self, struct instance *instance);
+/* Returns whether anything has changed since the savepoint. */
+bool hte_rollback_has_changed(const struct instance *instance);
 /* Notes whose changes the last callback has made.  Call this if they are held
  * back because a call is open. */
 void hte_rollback_note_callback(struct instance *instance);
