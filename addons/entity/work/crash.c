@@ -5,6 +5,7 @@
 
 #include <hardtack/layer.h>
 
+#include "addons/entity/work/culprit.h"
 #include "addons/entity/work/request.h"
 
 ht_err hte_crash_error(const struct hte_request *request)
@@ -78,14 +79,6 @@ void hte_crash_begin(struct hte_entity *e)
     e->manager->crashes++;
     hte_crash_involve(e);
     fail_callers(e);
-}
-
-void hte_crash_involve(struct hte_entity *e)
-{
-    if (e->manager->crashes > 0 && !e->is_culprit) {
-        e->is_culprit = true;
-        e->manager->culprits++;
-    }
 }
 
 void hte_crash_step(struct hte_entity *e)

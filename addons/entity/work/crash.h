@@ -19,8 +19,6 @@ ht_err hte_crash_error(const struct hte_request *request);
 /* Records that the entity's actor has crashed this process, and fails the
  * requests of the local entities that are waiting for it. */
 void hte_crash_begin(struct hte_entity *e);
-/* Makes the entity a culprit, if this process is dying. */
-void hte_crash_involve(struct hte_entity *e);
 /* Checks whether a culprit has finished, and lets the process die after the
  * last one. */
 void hte_crash_step(struct hte_entity *e);
