@@ -570,6 +570,16 @@ TEST(test_an_older_timer_does_not_commit_the_change_of_a_call_that_fails)
     CHECK_KEEPS("debits=1 tries=1 ticks=1");
 }
 
+/* The timer has seen the debit, and would take it to be stored. */
+TEST(test_a_timer_is_not_told_that_an_undone_change_was_kept)
+{
+    start_till(0);
+    CHECK_OK(RUN("nap kept try | reply"));
+    REFUSED("debit sleep fail");
+    assert_int_equal(watched.lines, 1);
+    CHECK_KEEPS("");
+}
+
 TEST(test_a_timer_commits_for_a_call_that_only_it_can_finish)
 {
     start_till(0);
