@@ -407,12 +407,13 @@ TEST(test_a_stream_that_fails_in_its_handler_changes_nothing)
         uint32_t items;
     } cases[] = {{"stream item debit row fail", 0},
                  {"stream debit item fail", 0},
+                 {"stream sneak item fail", 0},
                  {"stream item touch item fail", 2},
                  {"stream try commit item fail", 1}};
-    static struct world_reader readers[4];
+    static struct world_reader readers[5];
 
     start_till(STREAMS);
-    for (size_t i = 0; i < 4; i++) {
+    for (size_t i = 0; i < 5; i++) {
         readers[i] = (struct world_reader){.name = A};
         world_open(0, &readers[i], SCRIPT(cases[i].words));
         world_run(1000);
