@@ -72,8 +72,8 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
  * this. */
 static inline ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
 {
-    if (HTI_SELDOM(msg->item.timed)) {
-        hti_layer_resume(a, msg->item.cause);
+    if (HTI_SELDOM(msg->item.has_cause)) {
+        hti_layer_resume_delayed(a, msg->item.cause);
     }
     if (HTI_SELDOM(msg->item.traced)) {
         return hti_traced_run(a, msg);

@@ -581,6 +581,15 @@ TEST(test_a_timer_is_not_told_that_an_undone_change_was_kept)
     CHECK_KEEPS("");
 }
 
+/* Both timers expire together, so the older one runs while the call's message
+ * is in the mailbox. */
+TEST(test_a_call_is_half_done_until_its_delayed_message_is_handled)
+{
+    start_till(0);
+    REFUSED("debit remind fail | disown nap commit | own");
+    CHECK_KEEPS("");
+}
+
 TEST(test_a_timer_commits_for_a_call_that_only_it_can_finish)
 {
     start_till(0);
