@@ -155,7 +155,7 @@ void hte_rollback_commit(ht_actor *self, struct instance *instance)
     }
     save(instance, HTE_COMMITTED);
     instance->call.has_committed = true;
-    instance->typed.cast_cause = 0;
+    instance->layer.cast_cause = 0;
     /* A C program may go on using its pointer to the state. */
     instance->changed &= instance->saved != NULL;
     instance->is_checked = false;
@@ -230,7 +230,7 @@ static void undo(ht_actor *self,
     if (loses_others || (has_changes && instance->call.has_event_changes)) {
         hte_warn_of_mixed_changes(self, instance->name);
     }
-    if (has_changes && instance->typed.cast_cause == failure->number) {
+    if (has_changes && instance->layer.cast_cause == failure->number) {
         hte_warn_of_kept_cast(self, instance->name);
     }
     if (!is_cut_short) {
