@@ -65,12 +65,15 @@ struct hti_thread {
     /* This thread's handoff state (sched/handoff.h).  Set during a round if the
      * scheduler can be handed off. */
     struct hti_sched_thread *sched_thread;
-    /* sched/affinity.c uses the next three fields to evaluate the running
+    /* sched/affinity.c uses the next four fields to evaluate the running
      * actor's slice. */
-    ht_actor *receiver; /* the last receiver that had a long mailbox */
-    unsigned sends;     /* consecutive messages sent to `receiver` */
-    uint64_t began_ns;  /* when the slice began, if it is timed */
-    ht_trace trace;     /* the current trace: see trace/trace.h */
+    /* The last receiver that had a long mailbox, or NULL if the last messages
+     * went to a link, which the scheduler `link_sched` serves. */
+    ht_actor *receiver;
+    unsigned link_sched;
+    unsigned sends;    /* consecutive messages sent to that receiver or link */
+    uint64_t began_ns; /* when the slice began, if it is timed */
+    ht_trace trace;    /* the current trace: see trace/trace.h */
     /* Owner of the job running on this thread, or NULL. */
     struct hti_job_owner *job_for;
     uint32_t sender;     /* set by ht_send_as() outside a callback, or 0 */

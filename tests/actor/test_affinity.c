@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Senders that follow their receiver.  The test turns two schedulers itself,
  * and says how long a message takes. */
+#include "actor/sched/affinity.h"
 #include "actor/sched/run_queue.h"
 #include "actor/sched/sched.h"
 #include "actor/sched/slice.h"
@@ -16,6 +17,9 @@ static ht_ref sink, senders[3];
 static uint64_t each_ns, receive_ns;
 static unsigned batch, sent, received;
 static unsigned backlog; /* when the latest batch began */
+/* If this is not 0, the senders bundle their casts for this many links, of
+ * which scheduler 1 serves the first. */
+static unsigned links;
 
 static ht_err receive(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -33,8 +37,13 @@ static ht_err send_batch(ht_actor *self, const ht_msg *msg, ht_call call)
     (void)msg;
     (void)call;
     backlog = sent - received;
-    for (unsigned i = 0; i < batch; i++, sent++) {
-        CHECK_OK(ht_cast(node, sink, "x", NULL, 0));
+    for (unsigned i = 0; i < batch; i++) {
+        if (links != 0) {
+            hti_affinity_count_bundled(1 - i % links);
+        } else {
+            CHECK_OK(ht_cast(node, sink, "x", NULL, 0));
+            sent++;
+        }
         host.now_ns += each_ns;
     }
     return HT_OK;
@@ -85,6 +94,7 @@ static int setup(void **state)
 
     (void)state;
     receive_ns = 0;
+    links = 0;
     config.scheds = 2;
     config.single_threaded = false;
     CHECK_OK(hti_rt_new(&config, &node));
@@ -116,6 +126,24 @@ TEST(test_an_actor_that_only_sends_is_bound_and_is_not_stolen)
     play(2, BATCH, 30);
     CHECK(!hti_sched_peek(node, 0).more);
     CHECK(!hti_sched_steal(node, 0));
+}
+
+TEST(test_an_actor_that_only_fans_out_is_bound_to_its_link)
+{
+    links = 1;
+    play(2, BATCH, 30);
+    CHECK(!hti_sched_peek(node, 0).more);
+    CHECK(!hti_sched_steal(node, 0));
+}
+
+TEST(test_an_actor_that_computes_or_uses_two_links_is_not_bound_to_one)
+{
+    links = 1;
+    play(5, BATCH, 1000);
+    CHECK(!hti_sched_peek(node, 1).more);
+    links = 2;
+    play(5, BATCH, 30);
+    CHECK(!hti_sched_peek(node, 1).more);
 }
 
 TEST(test_a_sender_with_work_of_its_own_stays)

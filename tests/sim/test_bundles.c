@@ -354,4 +354,45 @@ TEST(test_only_a_callback_that_cannot_wait_has_a_number_under_its_own_id)
     ht_sim_free(sim);
 }
 
+/* ---- scheduling ---------------------------------------------------------- */
+
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
+{
+    return HT_OK;
+}
+
+/* Casts to two actors in turn until the scheduler wants to write. */
+static ht_err fan_out(ht_actor *self, const ht_msg *, ht_call)
+{
+    static const char args[64];
+    const ht_ref to[] = {ht_find(near, "left"), ht_find(near, "right")};
+    unsigned *casts = ht_state(self);
+
+    for (*casts = 0; !hti_thread.round_ends; ++*casts) {
+        MUST(ht_cast(near, to[*casts % 2], "X", args, sizeof(args)) == HT_OK);
+    }
+    return HT_OK;
+}
+
+TEST(test_bundles_are_written_early)
+{
+    static const ht_behavior sender = {.handle = fan_out};
+    static const ht_behavior sink = {.handle = ignore};
+    unsigned casts = 0;
+    ht_ref ref;
+
+    begin(1, 2);
+    CHECK_OK(ht_spawn(far, &(ht_actor_spec){.behavior = &sink, .name = "left"},
+                      NULL));
+    CHECK_OK(ht_spawn(far, &(ht_actor_spec){.behavior = &sink, .name = "right"},
+                      NULL));
+    CHECK_OK(ht_spawn(
+        near, &(ht_actor_spec){.behavior = &sender, .arg = &casts}, &ref));
+    ht_sim_run(sim, 2000);
+    CHECK_OK(ht_cast(near, ref, "Go", NULL, 0));
+    ht_sim_run(sim, 2000);
+    CHECK(casts > 100 && casts < HTI_OUTBOX_BUNDLED_BATCH_BYTES / 64);
+    ht_sim_free(sim);
+}
+
 CHECK_MAIN(NULL, NULL)
