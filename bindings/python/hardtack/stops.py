@@ -16,7 +16,7 @@ serves_stop_hook = contextvars.ContextVar("serves_stop_hook", default=False)
 
 
 class StopHooks:
-    """Tracks the on_stop() hooks of one node. May be used only from the node's loop."""
+    """Tracks the on_stop() hooks of one node. Except for seems_closed(), it may be used only from the node's loop."""
 
     def __init__(self, bridge: _native.Bridge) -> None:
         self._bridge = bridge
@@ -49,11 +49,11 @@ class StopHooks:
 
     def close(self, pids: Iterable[int]) -> None:
         """Ends the given actors as the node closes. Their hooks then run concurrently."""
+        self.is_closing = True  # Set this first, because another thread may call seems_closed() as soon as an actor has ended.
         with contextlib.suppress(_native.Failure):
             for pid in pids:
                 _native.shut_down(self._bridge, pid)
                 self._awaited.add(pid)
-        self.is_closing = True
         self._resume_close()
 
     def _resume_close(self) -> None:

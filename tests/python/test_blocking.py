@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which threads do the work of a blocking node: the caller's own, the event loop's, or those of the pool."""
+
+import asyncio
+import contextlib
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import hardtack
+import hardtack.blocking
+from hardtack import _native
+from support import PATIENCE, Case, address, folder, settings
+
+
+class Clerk(hardtack.Actor):
+    def __init__(self):
+        self.began, self.gate, self.notes = threading.Semaphore(0), threading.Event(), []
+
+    def echo(self, number: int) -> int:
+        return number
+
+    def fail(self) -> None:
+        raise KeyError("on purpose")
+
+    def count(self, below: int) -> Iterator[int]:
+        yield from range(below)
+
+    @hardtack.cast
+    def note(self, number: int) -> None:
+        self.gate.wait(PATIENCE)
+        self.notes.append(number)
+
+    def noted(self) -> list[int]:
+        return self.notes
+
+    def wait(self) -> str:
+        self.began.release()
+        self.gate.wait(PATIENCE)
+        self.notes.append(-1)
+        return "done"
+
+
+class Blocking(Case):
+    def open(self, **more):
+        return self.enterContext(hardtack.blocking.Node(**settings(**more)))
+
+    def spawn(self, node, actor, caller=None, **options):
+        self.addCleanup(actor.gate.set)
+        return (caller or node).actor(node.spawn(actor, **options), type(actor), timeout=PATIENCE)
+
+    @contextlib.contextmanager
+    def held_loop(self, node):
+        """Blocks the node's event loop, and fails if the body of the `with` statement has to wait for it."""
+        held, free, gave_up = threading.Event(), threading.Event(), threading.Event()
+        node._loop.loop.call_soon_threadsafe(lambda: held.set() or free.wait(PATIENCE) or gave_up.set())
+        self.assertTrue(held.wait(PATIENCE))
+        try:
+            yield
+        finally:
+            free.set()
+        self.assertFalse(gave_up.is_set())
+
+
+class Callers(Blocking):
+    def test_requests_do_not_need_the_loop(self):
+        server = self.open(kv_directory=folder(), kv_bootstrap=True)
+        client = self.open(peers=[address(server)])
+        proxy = self.spawn(server, clerk := Clerk(), client)
+        clerk.gate.set()
+        client.store.put("k", "first")  # This fetches the store's description.
+        with self.held_loop(client):
+            proxy.note.cast(5)
+            client.store.put("k", "second")
+            self.assertEqual((proxy.noted(), list(proxy.count.stream(100)), client.store.get("k")), ([5], list(range(100)), b"second"))
+
+    def test_the_steps_that_need_the_loop_move_to_it(self):
+        node = self.open()
+        proxy = self.spawn(node, clerk := Clerk(), name="clerk", groups=["clerks"], mailbox=1)
+        self.assertEqual(node.actor("clerk", timeout=PATIENCE).Echo(number=1), {"value": 1})
+        self.assertEqual(node.group("clerks", Clerk, all=True, timeout=PATIENCE).echo(2), [2])
+        with mock.patch("hardtack.proxy.TRACEBACK_MS", PATIENCE * 1000), self.assertRaises(hardtack.Failed) as raised:
+            proxy.fail()
+        self.assertIn('raise KeyError("on purpose")', raised.exception.__notes__[0])
+
+        back_off = hardtack.proxy.Patience.wait
+        with mock.patch("hardtack.proxy.Patience.wait", lambda patience: clerk.gate.set() or back_off(patience)):
+            for number in range(100):
+                proxy.note.cast(number)
+        self.assertTrue(clerk.gate.is_set())
+        self.assertEqual(node.actor("clerk", Clerk, timeout=PATIENCE, tries=100).noted(), list(range(100)))
+
+    def test_each_thread_gets_its_own_reply(self):
+        node = self.open()
+        slow, quick = self.spawn(node, clerk := Clerk()), self.spawn(node, Clerk())
+        with ThreadPoolExecutor(16) as threads:
+            first = threads.submit(slow.wait)
+            self.assertTrue(clerk.began.acquire(timeout=PATIENCE))
+            self.assertEqual(list(threads.map(quick.echo, range(500))), list(range(500)))
+            clerk.gate.set()
+            self.assertEqual(first.result(), "done")
+
+    def test_closing_the_node_ends_a_waiting_call(self):
+        server = self.open()
+        client = self.open(peers=[address(server)], drain=0.05)
+        proxy = self.spawn(server, clerk := Clerk(), client)
+        with ThreadPoolExecutor(1) as threads:
+            call = threads.submit(proxy.wait)
+            self.assertTrue(clerk.began.acquire(timeout=PATIENCE))
+            client.close()
+            self.assertRaises(hardtack.Closed, call.result, PATIENCE)
+        self.assertRaises(hardtack.Closed, proxy.echo, 1)
+
+    def test_calls_that_belong_to_a_loop_go_through_the_loop_of_the_node(self):
+        class Errand(hardtack.Actor):
+            async def run(self) -> int:
+                return await asyncio.to_thread(proxy.echo, 2)
+
+        async def in_another_loop():
+            return proxy.echo(1)
+
+        node = self.open()
+        proxy, errand = self.spawn(node, Clerk()), node.actor(node.spawn(Errand()), Errand, timeout=PATIENCE)
+        with mock.patch.object(_native, "waiter", wraps=_native.waiter) as waiter, ThreadPoolExecutor(1) as threads:
+            self.assertEqual((threads.submit(asyncio.run, in_another_loop()).result(), waiter.call_count), (1, 0))
+            self.assertEqual((errand.run(), waiter.call_count), (2, 1))  # Only the outer call has waited in its own thread.
