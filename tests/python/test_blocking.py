@@ -11,7 +11,7 @@ from unittest import mock
 import hardtack
 import hardtack.blocking
 from hardtack import _native
-from support import PATIENCE, Case, address, folder, settings
+from support import PATIENCE, Case, address, folder, settings, until
 
 
 class Clerk(hardtack.Actor):
@@ -125,3 +125,18 @@ class Callers(Blocking):
         with mock.patch.object(_native, "waiter", wraps=_native.waiter) as waiter, ThreadPoolExecutor(1) as threads:
             self.assertEqual((threads.submit(asyncio.run, in_another_loop()).result(), waiter.call_count), (1, 0))
             self.assertEqual((errand.run(), waiter.call_count), (2, 1))  # Only the outer call has waited in its own thread.
+
+
+class Handlers(Blocking):
+    def test_a_cancelled_handler_keeps_its_slot_until_its_thread_returns(self):
+        node = self.open()
+        proxy = self.spawn(node, clerk := Clerk())
+        call = asyncio.run_coroutine_threadsafe(proxy._inner.wait(), node._loop.loop)
+        self.assertTrue(clerk.began.acquire(timeout=PATIENCE))
+        call.cancel()
+        noted = asyncio.run_coroutine_threadsafe(proxy._inner.noted(), node._loop.loop)
+        runner = clerk._runner()
+        asyncio.run(until(lambda: noted.done() or (runner._waiting and all(call.cancelled for call in list(runner._running)))))
+        node._loop.wait(asyncio.sleep, 0)
+        clerk.gate.set()
+        self.assertEqual(noted.result(PATIENCE), [-1])
