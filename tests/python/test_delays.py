@@ -5,6 +5,7 @@ import datetime
 import math
 
 import hardtack
+from hardtack.link import milliseconds
 from support import Case
 
 TIMESTAMP = 1_800_000_000
@@ -32,6 +33,12 @@ class Reminder(hardtack.Entity, idle=datetime.timedelta(days=36500)):
 
 
 class Delays(Case):
+    def test_whole_seconds_mean_the_same_as_a_float(self):
+        for seconds in 0, 1, 31_557_599, 31_557_600, 30 * 31_557_600:
+            self.assertEqual([milliseconds(value, "after") for value in (seconds, float(seconds))], [seconds * 1000] * 2)
+        for seconds in -1, 30 * 31_557_600 + 1:
+            self.assertRaises(ValueError, milliseconds, seconds, "after")
+
     async def test_a_post_is_delayed_by_at_most_30_years(self):
         node = await self.node(entities_alone=True)
         node.host(Reminder)
