@@ -140,3 +140,36 @@ class Handlers(Blocking):
         node._loop.wait(asyncio.sleep, 0)
         clerk.gate.set()
         self.assertEqual(noted.result(PATIENCE), [-1])
+
+    def test_the_pool_grows_only_as_needed_and_ends_with_the_node(self):
+        class Crowd(Clerk):
+            concurrency = 8
+
+        before = set(threading.enumerate())
+        with mock.patch.object(hardtack.blocking, "THREADS_MAX", 3):
+            node = self.open()
+        proxy = self.spawn(node, crowd := Crowd())
+
+        def pool():
+            return [thread for thread in set(threading.enumerate()) - before if thread.name.startswith("hardtack-handler")]
+
+        one_at_a_time = self.spawn(node, Clerk())
+        self.assertEqual(([one_at_a_time.echo(number) for number in range(20)], len(pool())), (list(range(20)), 1))
+        with ThreadPoolExecutor(8) as threads:
+            calls = [threads.submit(proxy.wait) for _ in range(8)]
+            asyncio.run(until(lambda: len(crowd._runner()._running) == 8 and len(pool()) >= 3))
+            crowd.gate.set()
+            self.assertEqual(([call.result() for call in calls], len(pool())), (["done"] * 8, 3))
+        node.close()
+        asyncio.run(until(lambda: not pool()))
+
+    def test_a_handler_that_returns_after_the_node_has_stopped_ends_the_wait_for_it(self):
+        node = self.open(drain=0.01)
+        self.spawn(node, clerk := Clerk()).note.cast(1)
+        asyncio.run(until(lambda: clerk._runner()._running))
+        with mock.patch.object(hardtack.node, "LAST_TASKS_WAIT", PATIENCE + 5), ThreadPoolExecutor(1) as threads:
+            closing = threads.submit(node.close)
+            asyncio.run(until(node._node._link.stopped.is_set))
+            clerk.gate.set()
+            closing.result(PATIENCE)
+        self.assertEqual(clerk.notes, [1])

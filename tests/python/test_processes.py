@@ -187,6 +187,32 @@ class Programs(Case):
             "True\n",
         )
 
+    async def test_the_exit_waits_for_a_handler_in_a_thread(self):
+        for ending in "pass", "node.close()":
+            await self.ends_quietly(
+                f"""
+                import threading
+
+                began = threading.Event()
+
+                class Writer(hardtack.Actor):
+                    @hardtack.cast
+                    def write(self) -> None:
+                        began.set()
+                        threading.main_thread().join()
+                        time.sleep(0.2)  # Without a join, Python would exit meanwhile.
+                        print("written")
+
+                import logging; logging.disable()
+                hardtack.node.LAST_TASKS_WAIT = 0.01
+                node = hardtack.blocking.Node(**SETTINGS, drain=0.01).start()
+                node.actor(node.spawn(Writer()), Writer).write.cast()
+                began.wait()
+                {ending}
+                """,
+                "written\n",
+            )
+
     async def test_ctrl_c_interrupts_and_cancels_a_blocking_call(self):
         await self.ends_quietly(
             """
