@@ -173,3 +173,32 @@ class Handlers(Blocking):
             clerk.gate.set()
             closing.result(PATIENCE)
         self.assertEqual(clerk.notes, [1])
+
+    def test_a_thread_replies_without_the_loop_and_only_once(self):
+        for is_cancelled in False, True:
+            node = self.open()
+            proxy = self.spawn(node, clerk := Clerk())
+            with ThreadPoolExecutor(1) as threads, mock.patch.object(_native, "finish", wraps=_native.finish) as finish:
+                call = threads.submit(proxy.wait)
+                self.assertTrue(clerk.began.acquire(timeout=PATIENCE))
+                with self.held_loop(node):
+                    clerk.gate.set()
+                    self.assertEqual(call.result(), "done")
+                    if is_cancelled:  # The cancellation has crossed the reply.
+                        node._loop.loop.call_soon_threadsafe(clerk._runner()._cancel, *clerk._runner()._running)
+                self.assertEqual(proxy.echo(1), 1)
+            self.assertEqual(finish.call_count, 2)
+
+    def test_the_reply_of_an_entity_still_goes_with_its_change(self):
+        class Tally(hardtack.Entity):
+            total: int = 0
+
+            def add(self, spoils: bool = False) -> int:
+                self.total = "many" if spoils else self.total + 1
+                return 7
+
+        node = self.open(entities_alone=True)
+        node.host(Tally)
+        tally = node.entity(Tally, "1", timeout=PATIENCE)
+        self.assertEqual((tally.add(), node.state(Tally, "1").total), (7, 1))
+        self.assertRaises(hardtack.Failed, tally.add, True)
