@@ -4,6 +4,7 @@
 import asyncio
 import contextlib
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
@@ -162,6 +163,27 @@ class Handlers(Blocking):
             self.assertEqual(([call.result() for call in calls], len(pool())), (["done"] * 8, 3))
         node.close()
         asyncio.run(until(lambda: not pool()))
+
+    def test_a_slow_generator_gives_up_its_thread_between_items(self):
+        class Ticker(Clerk):
+            def ticks(self) -> Iterator[int]:
+                yield 0
+                self.began.release()
+                self.gate.wait(PATIENCE)
+                for _ in range(3):
+                    time.sleep(2 * hardtack.link.TURN_SECONDS)
+                    yield len(clerk.notes)
+
+        with mock.patch.object(hardtack.blocking, "THREADS_MAX", 1):
+            node = self.open()
+        ticks = self.spawn(node, ticker := Ticker()).ticks.stream()
+        next(ticks)
+        self.assertTrue(ticker.began.acquire(timeout=PATIENCE))
+        self.spawn(node, clerk := Clerk()).note.cast(1)
+        asyncio.run(until(lambda: node._node._link.threads._unfinished == 2))
+        clerk.gate.set()
+        ticker.gate.set()
+        self.assertEqual(list(ticks), [0, 1, 1])
 
     def test_a_handler_that_returns_after_the_node_has_stopped_ends_the_wait_for_it(self):
         node = self.open(drain=0.01)
