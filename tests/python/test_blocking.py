@@ -3,6 +3,8 @@
 
 import asyncio
 import contextlib
+import itertools
+import signal
 import threading
 import time
 from collections.abc import Iterator
@@ -71,10 +73,12 @@ class Callers(Blocking):
         proxy = self.spawn(server, clerk := Clerk(), client)
         clerk.gate.set()
         client.store.put("k", "first")  # This fetches the store's description.
+        numbers = proxy.count.stream(100)
+        next(numbers)  # The loop opens a stream.
         with self.held_loop(client):
             proxy.note.cast(5)
             client.store.put("k", "second")
-            self.assertEqual((proxy.noted(), list(proxy.count.stream(100)), client.store.get("k")), ([5], list(range(100)), b"second"))
+            self.assertEqual((proxy.noted(), list(numbers), client.store.get("k")), ([5], list(range(1, 100)), b"second"))
 
     def test_the_steps_that_need_the_loop_move_to_it(self):
         node = self.open()
@@ -112,6 +116,29 @@ class Callers(Blocking):
             client.close()
             self.assertRaises(hardtack.Closed, call.result, PATIENCE)
         self.assertRaises(hardtack.Closed, proxy.echo, 1)
+
+    def test_ctrl_c_while_a_stream_opens_does_not_leave_it_open(self):
+        class Endless(Clerk):
+            def numbers(self) -> Iterator[int]:
+                self.began.release()
+                try:
+                    yield from itertools.count()
+                finally:
+                    self.gate.set()
+
+        def open_and_interrupt(*arguments, stream_open=_native.stream_open):
+            stream = stream_open(*arguments)
+            endless.began.acquire(timeout=PATIENCE)
+            signal.raise_signal(signal.SIGINT)
+            return stream
+
+        server = self.open()
+        proxy = self.spawn(server, endless := Endless(), self.open(peers=[address(server)]))
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        with mock.patch.object(_native, "stream_open", open_and_interrupt), self.assertRaises(KeyboardInterrupt):
+            for _ in proxy.numbers.stream():
+                pass
+        self.assertTrue(endless.gate.wait(PATIENCE))
 
     def test_calls_that_belong_to_a_loop_go_through_the_loop_of_the_node(self):
         class Errand(hardtack.Actor):
