@@ -133,7 +133,7 @@ class Callers(Blocking):
             return stream
 
         server = self.open()
-        proxy = self.spawn(server, endless := Endless(), self.open(peers=[address(server)]))
+        proxy = self.open(peers=[address(server)]).actor(server.spawn(endless := Endless()), Endless)  # No timeout ends the stream.
         self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         with mock.patch.object(_native, "stream_open", open_and_interrupt), self.assertRaises(KeyboardInterrupt):
             for _ in proxy.numbers.stream():

@@ -10,7 +10,7 @@ from unittest import mock
 import hardtack
 import hardtack.blocking
 from hardtack import _native
-from support import PATIENCE, Case, settings, until
+from support import PATIENCE, Case, address, settings, until
 
 
 def page(number, size=0):
@@ -152,8 +152,8 @@ class Credit(Local):
                     yield number
                     waits.append(read.acquire(timeout=PATIENCE))
 
-        with hardtack.blocking.Node(**settings()) as node:
-            proxy = node.actor(node.spawn(Lockstep()), Lockstep, timeout=PATIENCE)
+        with hardtack.blocking.Node(**settings()) as node, hardtack.blocking.Node(**settings(peers=[address(node)])) as reader:
+            proxy = reader.actor(node.spawn(Lockstep()), Lockstep, timeout=PATIENCE)
             for method in proxy.in_a_thread, proxy.on_the_loop:
                 self.assertEqual([read.release() or number for number in method.stream()], list(range(10)))
         self.assertEqual(waits, [True] * 20)
