@@ -206,11 +206,12 @@ class Programs(Case):
                 import logging; logging.disable()
                 hardtack.node.LAST_TASKS_WAIT = 0.01
                 node = hardtack.blocking.Node(**SETTINGS, drain=0.01).start()
+                import atexit; atexit.register(print, "exit")
                 node.actor(node.spawn(Writer()), Writer).write.cast()
                 began.wait()
                 {ending}
                 """,
-                "written\n",
+                "written\nexit\n",
             )
 
     async def test_ctrl_c_interrupts_and_cancels_a_blocking_call(self):

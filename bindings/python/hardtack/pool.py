@@ -5,9 +5,10 @@ This is much cheaper than a ThreadPoolExecutor, because it needs neither futures
 that its function has returned, so the loop learns of that in order with the node's own events.
 """
 
-import atexit
 import collections
 import contextvars
+import functools
+import os
 import queue
 import threading
 from collections.abc import Callable
@@ -32,14 +33,16 @@ class Pool:
         self._returned: collections.deque[tuple[Answer[Outcome], Outcome]] = collections.deque()  # one for each RETURNED event
         self._unfinished = 0  # the number of jobs that have been submitted but not delivered
         self._is_closed = False
-        atexit.register(self._join)
+        _open_pools.add(self)
 
     def submit(self, function: Callable[..., Any], args: tuple[Any, ...], answer: Answer[Outcome]) -> None:
         """Calls the function in a thread, with a copy of the current context, and passes its outcome to `answer`."""
         if self._is_closed:
             raise errors.Closed("the node is closed")
         if len(self._threads) < min(self._unfinished + 1, self._size):
-            thread = threading.Thread(target=self._work, name=f"{THREAD_NAME}_{len(self._threads)}", daemon=True)
+            _watch_exit(os.getpid())
+            is_exiting = not threading.main_thread().is_alive()  # If so, nothing may be left to close this pool.
+            thread = threading.Thread(target=self._work, name=f"{THREAD_NAME}_{len(self._threads)}", daemon=is_exiting)
             thread.start()
             self._threads.append(thread)
         self._unfinished += 1
@@ -55,15 +58,7 @@ class Pool:
         """Lets the threads end once they have run the jobs that are already queued."""
         self._is_closed = True
         self._jobs.put(None)
-        if not self._unfinished:
-            atexit.unregister(self._join)
-
-    def _join(self) -> None:
-        """Waits for the running functions when Python exits, which would otherwise abandon them halfway."""
-        self._is_closed = True
-        self._jobs.put(None)
-        for thread in self._threads:
-            thread.join()
+        _open_pools.discard(self)
 
     def _work(self) -> None:
         while job := self._jobs.get():
@@ -77,3 +72,21 @@ class Pool:
         except BaseException as error:  # noqa: BLE001
             self._returned.append((answer, (None, error)))
         _native.returned(self._bridge)
+
+
+_open_pools: set[Pool] = set()
+
+
+@functools.cache
+def _watch_exit(_pid: int) -> None:
+    """Closes the pools when the main thread ends. The argument makes a child of fork() start a watcher of its own.
+
+    Python then joins their threads before it runs any atexit function, which might close a file that a handler is still using.
+    """
+
+    def watch() -> None:
+        threading.main_thread().join()
+        for pool in _open_pools.copy():
+            pool.close()
+
+    threading.Thread(target=watch, name="hardtack-exit", daemon=True).start()
