@@ -214,6 +214,26 @@ class Programs(Case):
                 "written\nexit\n",
             )
 
+    async def test_a_first_handler_can_run_after_the_main_thread_has_ended(self):
+        await self.ends_quietly(
+            """
+            import threading
+
+            class Counter(hardtack.Actor):
+                def one(self) -> int:
+                    return 1
+
+            def late():
+                threading.main_thread().join()
+                print(counter.one(), counter.one())
+
+            node = hardtack.blocking.Node(**SETTINGS).start()
+            counter = node.actor(node.spawn(Counter()), Counter)
+            threading.Thread(target=late).start()
+            """,
+            "1 1\n",
+        )
+
     async def test_ctrl_c_interrupts_and_cancels_a_blocking_call(self):
         await self.ends_quietly(
             """

@@ -5,6 +5,7 @@ This is much cheaper than a ThreadPoolExecutor, because it needs neither futures
 that its function has returned, so the loop learns of that in order with the node's own events.
 """
 
+import atexit
 import collections
 import contextvars
 import functools
@@ -14,7 +15,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from . import _native, errors
+from . import _native, errors, greenlets
 from ._native import Answer
 
 THREAD_NAME = "hardtack-handler"
@@ -34,15 +35,18 @@ class Pool:
         self._unfinished = 0  # the number of jobs that have been submitted but not delivered
         self._is_closed = False
         _open_pools.add(self)
+        atexit.register(self._join)
 
     def submit(self, function: Callable[..., Any], args: tuple[Any, ...], answer: Answer[Outcome]) -> None:
         """Calls the function in a thread, with a copy of the current context, and passes its outcome to `answer`."""
         if self._is_closed:
             raise errors.Closed("the node is closed")
         if len(self._threads) < min(self._unfinished + 1, self._size):
-            _watch_exit(os.getpid())
-            is_exiting = not threading.main_thread().is_alive()  # If so, nothing may be left to close this pool.
-            thread = threading.Thread(target=self._work, name=f"{THREAD_NAME}_{len(self._threads)}", daemon=is_exiting)
+            # A greenlet would have to poll for the end of the main thread.
+            is_watched = threading.main_thread().is_alive() and not greenlets.replace_threads()
+            if is_watched:
+                _watch_exit(os.getpid())
+            thread = threading.Thread(target=self._work, name=f"{THREAD_NAME}_{len(self._threads)}", daemon=not is_watched)
             thread.start()
             self._threads.append(thread)
         self._unfinished += 1
@@ -59,6 +63,15 @@ class Pool:
         self._is_closed = True
         self._jobs.put(None)
         _open_pools.discard(self)
+        if not self._unfinished:
+            atexit.unregister(self._join)
+
+    def _join(self) -> None:
+        """Waits for the running functions when Python exits, which would otherwise abandon those in daemon threads halfway."""
+        self._is_closed = True
+        self._jobs.put(None)
+        for thread in self._threads:
+            thread.join()
 
     def _work(self) -> None:
         while job := self._jobs.get():
