@@ -25,7 +25,8 @@ def _call(node: Node, target: str, method: str, /, **request: object) -> Any:
 
 
 def _count(node: Node, queue: str) -> dict[str, int]:
-    return {name: int(value) for name, value in _call(node, "hardtack.jobs/" + queue, "Count").items()}
+    totals = _call(node, "hardtack.jobs/" + queue, "Count")
+    return {name: int(value) for name, value in totals.items() if name != "held_up_lane"}
 
 
 def await_totals(node: Node, queue: str, **totals: int) -> None:
