@@ -119,7 +119,7 @@ static struct htv_queue *add_new(struct htv_queues *queues, const char *name)
     if (queue == NULL) {
         return NULL;
     }
-    memcpy(queue->name, name, len);
+    memcpy(queue->name, name, len + 1);
     HASH_ADD_KEYPTR(hh, queues->all, queue->name, len, queue);
     if (!hti_in_table(&queue->hh)) {
         free(queue);
