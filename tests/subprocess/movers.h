@@ -11,6 +11,7 @@
 
 #include <hardtack/gateway.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <sys/param.h>
 
 #include "tests/lib/splitmix.h"
@@ -112,6 +113,7 @@ static struct {
 } play;
 static struct message messages[MESSAGES_MAX];
 static struct publication publications[MESSAGES_MAX];
+static uint64_t signature; /* a hash of what has happened in all seeds */
 
 static const char *const names[ROLES] = {
     "mover0", "mover1", "helper0", "helper1", "worker", "listener", "client"};
@@ -130,11 +132,33 @@ static uint64_t now_ms(void)
 #define SAY(format, ...)                                                       \
     printf("seed %" PRIu64 " at %" PRIu64 " ms: " format "\n", play.seed,      \
            now_ms() __VA_OPT__(, ) __VA_ARGS__)
-#define NOTE(...) (void)(play.traces && SAY(__VA_ARGS__))
 /* Counts a violation, and prints it if it is the first or the run is traced. */
 #define EXPECT(condition, ...)                                                 \
     (void)(!(condition) && (play.violations++ == 0 || play.traces) &&          \
            SAY(__VA_ARGS__))
+
+static void sign(uint64_t value)
+{
+    signature = splitmix(signature + value + 1);
+}
+
+/* Adds an event to the signature, and prints it if the run is traced. */
+[[gnu::format(printf, 1, 2)]] static void note(const char *format, ...)
+{
+    char line[256];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(line, sizeof(line), format, args);
+    va_end(args);
+    sign(now_ms());
+    for (const char *p = line; *p != '\0'; p++) {
+        sign((uint8_t)*p);
+    }
+    if (play.traces) {
+        SAY("%s", line);
+    }
+}
 
 static unsigned index_of(const struct actor *a)
 {
@@ -193,7 +217,7 @@ static void publish(struct actor *a)
     CHECK(id < MESSAGES_MAX);
     publications[id] = (struct publication){
         .from = a, .number = ++a->published, .sent_ms = now_ms()};
-    NOTE("actor %u publishes %u", index_of(a), id);
+    note("actor %u publishes %u", index_of(a), id);
     (void)!ht_cast_to(a->node, &news, "News", &id, sizeof(id));
 }
 
@@ -202,7 +226,7 @@ static void hear(struct actor *a, uint32_t id)
     struct publication *p = &publications[id];
     uint32_t *next = &a->next[index_of(p->from)];
 
-    NOTE("%s %u hears %u", names[a->role], index_of(a), id);
+    note("%s %u hears %u", names[a->role], index_of(a), id);
     EXPECT(!p->is_heard[a->role], "publication %u reaches two of %s", id,
            names[a->role]);
     EXPECT(*next == 0 || *next == p->number,
@@ -217,7 +241,7 @@ static void hear(struct actor *a, uint32_t id)
 
 static void note_gap(struct actor *a)
 {
-    NOTE("%s %u is told of a gap", names[a->role], index_of(a));
+    note("%s %u is told of a gap", names[a->role], index_of(a));
     memset(a->next, 0, sizeof(a->next));
     a->current_ms = now_ms();
     a->gaps++;
@@ -235,7 +259,7 @@ static void answer_job(ht_actor *self, const struct message *m)
 
 static void conclude(ht_actor *self, struct message *m, ht_err err)
 {
-    NOTE("message %u ends with %s", id_of(m), ht_errname(err));
+    note("message %u ends with %s", id_of(m), ht_errname(err));
     EXPECT(m->answered_ms == 0, "call %u is answered twice", id_of(m));
     m->answered_ms = now_ms();
     m->err = err;
@@ -270,7 +294,7 @@ static void send_message(ht_actor *self, ht_dest dest, struct message what)
     *m = what;
     m->from = ht_state(self);
     m->sent_ms = now_ms();
-    NOTE("client %u sends %s %u to %s", index_of(m->from),
+    note("client %u sends %s %u to %s", index_of(m->from),
          m->is_call ? "call" : "cast", id, names[m->to]);
     err = m->is_call
               ? ht_ask_async(self, &dest, "Message", &id, sizeof(id), on_answer,
@@ -332,7 +356,7 @@ static void finish_job(ht_actor *self, struct message *m)
         start_job(self, m, (ht_dest){.ref = m->sender});
         return;
     }
-    NOTE("%s %u finishes job %u", names[a->role], index_of(a), id_of(m));
+    note("%s %u finishes job %u", names[a->role], index_of(a), id_of(m));
     a->jobs--;
     if (play.habits[a->role].publishes) {
         publish(a);
@@ -394,7 +418,7 @@ static void serve(ht_actor *self, struct message *m, ht_call call)
     const struct habits *h = &play.habits[a->role];
     const uint32_t id = id_of(m);
 
-    NOTE("%s %u handles %u", names[a->role], index_of(a), id);
+    note("%s %u handles %u", names[a->role], index_of(a), id);
     check_order(a, m);
     a->jobs++;
     if (m->job_ms == 0 || h->answers_late) {
@@ -480,7 +504,7 @@ static ht_err init(ht_actor *self, void *arg)
     a->ref = ht_self(self);
     a->is_alive = true;
     a->current_ms = now_ms();
-    NOTE("%s %u starts", names[a->role], index_of(a));
+    note("%s %u starts", names[a->role], index_of(a));
     if (is_mover(a->role)) {
         start_mover(a);
     }
@@ -498,7 +522,7 @@ static void terminate(ht_actor *self, const ht_exit *)
 {
     struct actor *a = ht_state(self);
 
-    NOTE("%s %u ends", names[a->role], index_of(a));
+    note("%s %u ends", names[a->role], index_of(a));
     EXPECT(a->jobs == 0 || play.may_cut, "a job of %s is cut", names[a->role]);
     a->is_alive = false;
 }

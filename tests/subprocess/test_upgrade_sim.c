@@ -242,7 +242,7 @@ static void start_process(struct process *p, struct pipe_process *pipe)
 /* Each upgrade gives all earlier processes a new deadline. */
 static void note_promotion(struct process *p)
 {
-    NOTE("process %td is promoted", p - scenario.processes);
+    note("process %td is promoted", p - scenario.processes);
     p->is_promoted = true;
     EACH_PROCESS (old) {
         if (old < p && !old->pipe->drained) {
@@ -321,7 +321,7 @@ static bool has_movers(const struct process *p)
 
 static void stop_process(struct process *p)
 {
-    NOTE("process %td stops", p - scenario.processes);
+    note("process %td stops", p - scenario.processes);
     scenario.reached[LATE_MOVE] |= p->stays && play.flows && !play.may_cut;
     if (p->node->stop.is_cut) {
         EXPECT(play.may_cut, "work is cut without force");
@@ -373,7 +373,7 @@ static void observe_proxy(const struct hti_process_proxy *s)
 
 static void note_step(struct process *p, const struct hti_closing *c)
 {
-    NOTE("process %td enters step %d%s", p - scenario.processes, (int)c->step,
+    note("process %td enters step %d%s", p - scenario.processes, (int)c->step,
          c->is_sealed ? ", sealed" : "");
     p->step = c->step;
     if (c->step == HTI_CLOSING_OPEN) {
@@ -393,6 +393,8 @@ static void observe(struct process *p)
     const bool is_finishing = hti_child_process_is_finishing(child);
 
     EXPECT(p->pipe->broken == HT_OK, "a wire breaks: %s", p->pipe->why);
+    sign(child->wire.waiting);
+    sign(hti_uplink_wire(p->pipe->uplink)->waiting);
     for (const struct hti_process_proxy *s = child->process_proxies; s != NULL;
          s = s->hh.next) {
         observe_proxy(s);
@@ -407,7 +409,7 @@ static void observe(struct process *p)
         p->sealed_ms = c->is_sealed ? now_ms() : 0;
     }
     if (p->deadline_ms != 0 && !is_finishing && !p->stays) {
-        NOTE("process %td stays", p - scenario.processes);
+        note("process %td stays", p - scenario.processes);
         scenario.reached[STAY] = p->stays = true;
         EXPECT(c->step == HTI_CLOSING_OPEN || c->is_sealed || !has_movers(p),
                "the movers stay closed after the deadline");
@@ -742,13 +744,13 @@ static void check_outcome(void)
 
 static void describe(void)
 {
-    NOTE("drain=%u long=%u lag=%u period=%u crew=%d overlaps=%d",
+    note("drain=%u long=%u lag=%u period=%u crew=%d overlaps=%d",
          scenario.drain_ms, scenario.long_ms, scenario.bank.lag_ms,
          play.period_ms, play.has_crew, play.overlaps);
     for (unsigned role = 0; role < play.movers; role++) {
         const struct habits *h = &play.habits[role];
 
-        NOTE("%s: singleton=%d away=%d casts=%u job=%u late=%d calls_caller=%d "
+        note("%s: singleton=%d away=%d casts=%u job=%u late=%d calls_caller=%d "
              "called_back=%d helper=%d linked=%d delegates=%d "
              "reports=%d subscribes=%d",
              names[role], h->is_singleton, h->moves_away, h->cast_percent,
@@ -780,8 +782,11 @@ static bool run_seed(uint64_t seed, bool traces)
     return play.violations == 0;
 }
 
+/* Prints the totals.  A change that is meant to preserve behaviour must leave
+ * the signature of a range of seeds as it was. */
 static void sum_up(void)
 {
+    printf("signature %016" PRIx64 "\n", signature);
     for (unsigned i = 0; i < FEATS; i++) {
         printf("%u seeds %s\n", totals[i], feat_names[i]);
     }
