@@ -91,6 +91,18 @@ static void send_record(const uint8_t *x)
         (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
 }
 
+static void say_ready(void)
+{
+    const struct hti_record record = {.kind = HTI_RECORD_READY,
+                                      .number = HT_RELEASE};
+    static uint8_t bytes[sizeof(zeros)];
+
+    hti_record_write(bytes, &record, NULL, 0);
+    (void)hti_wire_receive(
+        hti_child_process_wire(process),
+        (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
+}
+
 /* Either process sends a step of an upgrade that carries actors, about one of
  * its own pids or another. */
 static void send_carry(const uint8_t *x)
@@ -175,6 +187,7 @@ static void step(const uint8_t *x, size_t left)
     } else if (x[0] % 16 < 11) {
         send_record(x);
     } else if (x[0] % 16 == 11) {
+        say_ready();
         hti_child_process_promote(process);
         pipe_run(w, x[1] % 64u);
     } else if (x[0] % 16 == 12) {

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* phase.c - the only code that changes the state of a child process.  It checks
+ * each change against a table.  subprocess/README.md describes the states. */
+#include <assert.h>
+
+#include "base/os/locked.h"
+#include "subprocess/parent/state.h"
+
+#define PHASE(name) (1u << HTI_CHILD_PROCESS_##name)
+
+void hti_child_process_enter(struct hti_child_process *process,
+                             enum hti_child_process_phase phase)
+{
+    static const unsigned transitions[] = {
+        [HTI_CHILD_PROCESS_STARTING] = PHASE(READY) | PHASE(ENDED),
+        [HTI_CHILD_PROCESS_READY] =
+            PHASE(PREPARING) | PHASE(RETIRED) | PHASE(ENDED),
+        [HTI_CHILD_PROCESS_PREPARING] =
+            PHASE(PASSED) | PHASE(PROMOTED) | PHASE(RETIRED) | PHASE(ENDED),
+        [HTI_CHILD_PROCESS_PASSED] = PHASE(RETIRED) | PHASE(ENDED),
+        [HTI_CHILD_PROCESS_PROMOTED] = PHASE(RETIRED) | PHASE(ENDED),
+        [HTI_CHILD_PROCESS_RETIRED] = PHASE(DRAINED) | PHASE(ENDED),
+        [HTI_CHILD_PROCESS_DRAINED] = PHASE(ENDED),
+        [HTI_CHILD_PROCESS_ENDED] = 0,
+    };
+
+    HTI_ASSERT_LOCKED(&process->wire.receiving);
+    assert((transitions[process->phase] & 1u << phase) != 0);
+    process->phase = phase;
+}
