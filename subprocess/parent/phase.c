@@ -6,7 +6,8 @@
 #include "base/os/locked.h"
 #include "subprocess/parent/state.h"
 
-#define PHASE(name) (1u << HTI_CHILD_PROCESS_##name)
+#define PHASE(name)      (1u << HTI_CHILD_PROCESS_##name)
+#define RETIREMENT(name) (1u << HTI_RETIREMENT_##name)
 
 void hti_child_process_enter(struct hti_child_process *process,
                              enum hti_child_process_phase phase)
@@ -27,4 +28,26 @@ void hti_child_process_enter(struct hti_child_process *process,
     HTI_ASSERT_LOCKED(&process->wire.receiving);
     assert((transitions[process->phase] & 1u << phase) != 0);
     process->phase = phase;
+}
+
+void hti_child_process_set_retirement(struct hti_child_process *process,
+                                      enum hti_retirement retirement)
+{
+    static const unsigned transitions[] = {
+        [HTI_RETIREMENT_NONE] = RETIREMENT(FINISHES) | RETIREMENT(CUTS),
+        [HTI_RETIREMENT_FINISHES] = RETIREMENT(STAYS) | RETIREMENT(CUTS),
+        [HTI_RETIREMENT_STAYS] = RETIREMENT(FINISHES) | RETIREMENT(CUTS),
+        [HTI_RETIREMENT_CUTS] = 0,
+    };
+    enum hti_retirement old = process->retirement;
+
+    /* The supervisor may force an upgrade just as the agent lets the process
+     * stay. */
+    do {
+        if (old == retirement || old == HTI_RETIREMENT_CUTS) {
+            return;
+        }
+        assert((transitions[old] & 1u << retirement) != 0);
+    } while (
+        !atomic_compare_exchange_weak(&process->retirement, &old, retirement));
 }
