@@ -8,6 +8,7 @@
 
 #define PHASE(name)      (1u << HTI_CHILD_PROCESS_##name)
 #define RETIREMENT(name) (1u << HTI_RETIREMENT_##name)
+#define TENURE(name)     (1u << HTI_TENURE_##name)
 
 void hti_child_process_enter(struct hti_child_process *process,
                              enum hti_child_process_phase phase)
@@ -50,4 +51,19 @@ void hti_child_process_set_retirement(struct hti_child_process *process,
         assert((transitions[old] & 1u << retirement) != 0);
     } while (
         !atomic_compare_exchange_weak(&process->retirement, &old, retirement));
+}
+
+void hti_child_process_set_tenure(struct hti_child_process *process,
+                                  enum hti_tenure tenure)
+{
+    static const unsigned transitions[] = {
+        [HTI_TENURE_FIRST] = TENURE(FOLLOWS) | TENURE(HOLDS),
+        [HTI_TENURE_FOLLOWS] = TENURE(HOLDS),
+        [HTI_TENURE_HOLDS] = TENURE(REPLACED),
+        [HTI_TENURE_REPLACED] = 0,
+    };
+
+    HTI_ASSERT_LOCKED(&process->subprocess->lock);
+    assert((transitions[process->tenure] & 1u << tenure) != 0);
+    process->tenure = tenure;
 }
