@@ -317,7 +317,7 @@ void hte_rollback_send_committed(ht_actor *self, struct instance *instance)
 
     STAILQ_CONCAT(&instance->changes, &instance->others);
     drop_letters(&instance->changes, is_uncommitted);
-    if (end->err == HT_OK || instance->must_sleep ||
+    if (end->err == HT_OK || instance->phase == HTE_INSTANCE_TOLD_TO_SLEEP ||
         STAILQ_EMPTY(&instance->changes) ||
         (kept = hte_letter_new(HTE_KEPT, 0, "", (ht_bytes){})) == NULL) {
         return;
