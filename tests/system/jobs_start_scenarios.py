@@ -3,7 +3,7 @@
 import os
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import equal, named_scenario
+from harness import equal, named_scenario, scenario, until
 from jobs_scenarios import add, await_totals, done, host, queues, show, subprocess_in
 from rules_scenarios import start
 
@@ -23,6 +23,24 @@ def a_release_crashes_as_it_starts(scene, language):
     add(hub, "bob", "late", scene.path("gate"), tries=1)
     equal([queues(hub)["mail"][total] for total in ("slots", "running", "waiting")], [4, 4, 2])
     os.remove(scene.path("hold"))
+    equal(upgrade.wait(), 1, "the status of the upgrade")
+    scene.write("gate", "")
+    await_totals(hub, done=6, failed=0)
+
+
+@scenario
+def an_upgrade_that_is_refused_fails_no_job(scene):
+    """The new process is ready, and fails only when it restores an actor.  The old one is busy, and so leaves it a job to take."""
+    hub = host(scene, subprocess_in(scene, "c").replace("args = work", "args = work carried"))
+    for number in range(5):
+        add(hub, "ann", f"job {number}", scene.path("gate"), tries=1)
+    await_totals(hub, running=4, waiting=1)
+    upgrade = scene.spawn(scene.program, "upgrade", "mail", "--node", "unix:" + hub.socket, log="upgrade.log")
+    until("the new process restores its actor", lambda: os.path.exists(scene.path("restoring")))
+    await_totals(hub, workers=2)
+    add(hub, "bob", "late", scene.path("gate"), tries=1)
+    equal([queues(hub)["mail"][total] for total in ("slots", "running", "waiting")], [4, 4, 2])
+    os.remove(scene.path("restoring"))
     equal(upgrade.wait(), 1, "the status of the upgrade")
     scene.write("gate", "")
     await_totals(hub, done=6, failed=0)

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* mail_plugin - hosts job queues if its arguments contain "host", and serves
  * the queue "mail" of mail.proto if they contain "work".  With "singleton", it
- * also runs the singleton "clerk", which has the same service.
+ * also runs the singleton "clerk", which has the same service.  With "carried",
+ * it has a carried actor, whose restore writes the file "restoring", and fails
+ * once that has been removed.
  *
  * Files in the working directory control the rest of a worker's start.  With
  * "warm-up", it awaits a job.  It then waits for as long as "hold" exists, and
  * crashes if "crash" does. */
+#include <fcntl.h>
+#include <hardtack/carry.h>
 #include <hardtack/jobs.h>
 #include <hardtack/kv.h>
 #include <hardtack/plugin.h>
@@ -44,6 +48,30 @@ static void mailer_send(Mail__Mailer_Service *service,
     }
 }
 
+static ht_err save(ht_actor *, ht_args *)
+{
+    return HT_OK;
+}
+
+static ht_err restore(ht_actor *, const ht_saved *, ht_reader *)
+{
+    (void)close(creat("restoring", 0600));
+    while (access("restoring", F_OK) == 0) {
+        (void)usleep(10000);
+    }
+    return HT_EFAILED;
+}
+
+static ht_err spawn_carried(ht_node *node)
+{
+    static const ht_carry carry = {
+        .kind = "tray", .save = save, .restore = restore};
+    static const ht_behavior tray = {.carry = &carry};
+
+    return ht_spawn(node, &(ht_actor_spec){.name = "tray", .behavior = &tray},
+                    NULL);
+}
+
 static ht_err finish_start(ht_node *node)
 {
     const ht_job job = {.queue = "mail", .key = "warm-up"};
@@ -75,6 +103,9 @@ static ht_err start(ht_node *node, const char *args)
         err = ht_singleton_start(node, &(ht_actor_spec){.name = "clerk",
                                                         .behavior = &behavior,
                                                         .waits = true});
+    }
+    if (err == HT_OK && strstr(args, "carried") != NULL) {
+        err = spawn_carried(node);
     }
     if (err == HT_OK && strstr(args, "work") != NULL &&
         (err = ht_jobs_serve(node, "mail", &worker, 4)) == HT_OK) {
