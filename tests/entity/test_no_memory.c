@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A host runs out of memory while it loads a record, which is sound.  The
- * linker passes the calls of two functions through this file. */
+/* A host runs out of memory while it loads a sound record, or packs one.  The
+ * linker passes the calls of three functions through this file. */
 #include <errno.h>
 
 #include "tests/entity/fixture.h"
@@ -9,10 +9,12 @@
 #define STATE_BYTES 77777
 
 /* Each of these makes one allocation fail, and is then cleared. */
-static bool fails_unpacking, fails_copying;
+static bool fails_unpacking, fails_copying, fails_packing;
 
 void *__real_realloc(void *block, size_t size);
 void *__wrap_realloc(void *block, size_t size);
+void *__real_reallocarray(void *block, size_t count, size_t size);
+void *__wrap_reallocarray(void *block, size_t count, size_t size);
 ProtobufCMessage *
 __real_protobuf_c_message_unpack(const ProtobufCMessageDescriptor *type,
                                  ProtobufCAllocator *allocator,
@@ -36,6 +38,15 @@ void *__wrap_realloc(void *block, size_t size)
     return fails_copying && size == STATE_BYTES + 1
                ? fail_once(&fails_copying)
                : __real_realloc(block, size);
+}
+
+/* A write already counts as in flight while it is being packed. */
+void *__wrap_reallocarray(void *block, size_t count, size_t size)
+{
+    return fails_packing && count > STATE_BYTES &&
+                   world.nodes[0].manager->types->io->count > 0
+               ? fail_once(&fails_packing)
+               : __real_reallocarray(block, count, size);
 }
 
 ProtobufCMessage *
@@ -97,6 +108,22 @@ TEST(test_an_inspection_names_the_lack_of_memory)
                        hardtack__entity__state_request, .name = TEXT(A)),
                HT_ENTITIES, .method = "State") != HT_OK);
     CHECK(strstr(last->reason, ht_strerror(HT_ENOMEM)) != NULL);
+}
+
+/* Nothing was sent, so the refusal that follows is definite. */
+TEST(test_a_write_that_is_not_packed_is_not_in_doubt)
+{
+    uint64_t token;
+
+    start_with_a_record();
+    assert_int_equal(count_of(0, A), 1);
+    token = last->page.token;
+    world.refuses_ms = UINT64_MAX;
+    world.refusal = HT_ENOSPC;
+    fails_packing = true;
+    CHECK(CALL(0, DEED(.entry = 8), A) == HT_EOVERLOAD && !fails_packing);
+    assert_int_equal(count_of(0, A), 1);
+    CHECK(last->page.token == token);
 }
 
 CHECK_MAIN(NULL, finish)

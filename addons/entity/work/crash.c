@@ -85,7 +85,7 @@ void hte_crash_step(struct hte_entity *e)
 {
     struct hte_manager *manager = e->manager;
 
-    if (e->held.count > 0 || e->version > e->stored_version) {
+    if (e->held.count > 0 || e->version > e->record.stored.version) {
         return;
     }
     e->is_culprit = false;
