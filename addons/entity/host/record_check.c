@@ -38,16 +38,19 @@ void hte_record_check(const struct hte_entity *e)
         assert(e->running.count + e->held.count + e->done.count == 0);
         break;
     case HTE_RECORD_READY:
-        assert(!is_packed && !r->write.is_last_try);
+        assert(!is_packed);
         assert(!r->in_io || r->trust != HTE_TRUSTED);
         break;
     case HTE_RECORD_REFUSED:
         assert(!is_packed && e->version > r->stored.version);
-        assert(r->write.is_last_try && e->piece == NULL);
+        assert(e->piece == NULL);
         assert(!r->in_io || r->trust != HTE_TRUSTED);
         break;
     case HTE_RECORD_WRITING:
         assert(is_packed && (r->in_io || is_import));
+        break;
+    case HTE_RECORD_LAST_TRY:
+        assert(is_packed && r->in_io && !r->write.is_piece);
         break;
     case HTE_RECORD_IN_DOUBT:
     case HTE_RECORD_COMPARING:
