@@ -34,7 +34,7 @@ void hte_record_check(const struct hte_entity *e)
     case HTE_RECORD_UNREAD:
     case HTE_RECORD_REMOVING:
     case HTE_RECORD_REMOVING_IN_DOUBT:
-        assert(e->version == 0 && !r->damaged && ht_ref_is_none(e->actor));
+        assert(e->version == 0 && !r->damaged && ht_ref_is_none(e->actor.ref));
         assert(e->running.count + e->held.count + e->done.count == 0);
         break;
     case HTE_RECORD_READY:

@@ -21,8 +21,8 @@ static struct hte_entity *find_caller_in(const struct hte_queue *entities,
         struct hte_entity *e = HTI_CONTAINER(at, struct hte_entity, activity);
 
         if (e->running.count > 0 && e->isolated == NULL &&
-            ht_ref_equal(e->actor, call->caller.from) &&
-            call->message.number > e->number_before) {
+            ht_ref_equal(e->actor.ref, call->caller.from) &&
+            call->message.number > e->probes.number_before) {
             return e;
         }
     }
