@@ -689,8 +689,9 @@ TEST(test_a_cast_may_not_name_an_actor_twice)
     start(NULL);
     twice[0] = twice[1] = to_b;
     CHECK_OK(probe_watch_nodes(b, &pb));
-    (void)hti_cluster_remote_ops.cast_many(a->cluster, &(struct hti_view){0},
-                                           twice, 2, &(ht_err){HT_OK});
+    (void)hti_cluster_remote_ops.cast_many(
+        a->cluster, &(struct hti_view){.sender = HTI_SENDER_BIT}, twice, 2,
+        &(ht_err){HT_OK});
     pipe_settle(w);
     CHECK(pb.casts == 0 && pb.downs_of_nodes > 0);
     pipe_free(w);
