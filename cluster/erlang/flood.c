@@ -10,7 +10,11 @@
  *
  * Even then each process has a small *allowance*, so that a flood does not end
  * the processes that send only now and then.  An allowance is renewed once the
- * receiver that it was spent on has room again, or once every receiver has. */
+ * receiver that it was spent on has room again, or once every receiver has.
+ *
+ * A process whose cast is lost gets an exit signal.  Anything else that it
+ * sends to that receiver before the signal arrives is lost too; see
+ * hti_erl_bar(). */
 #include <hardtack/layer.h>
 #include <string.h>
 

@@ -41,7 +41,9 @@ void hte_change_list(const struct hte_change *change,
 /* Calls fn for each member of a oneof in the state or a table that only one of
  * the schemas has, if the other has another member of that oneof.  Code that
  * lacks the member keeps it as an unknown field and writes it last, so that it
- * overrides whichever member that code has set. */
+ * overrides whichever member that code has set.  Such a change therefore needs
+ * a higher version of the type, since an entity never moves back to a host with
+ * a lower one. */
 void hte_list_changed_oneofs(const struct hte_schema *was,
                              const struct hte_schema *next,
                              hte_finding_fn fn,
