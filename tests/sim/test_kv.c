@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_kv.c - the store on Raft groups under faults, from seeds.
+/* test_kv.c - runs the store on simulated Raft groups, without nodes, under
+ * seeded faults, and checks that its histories are linearizable.
  *
  * For its arguments, see sim_main().
  */

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_raft.c - Raft groups under faults, from seeds.
+/* test_raft.c - runs Raft groups on simulated drives, without nodes, under
+ * seeded faults.  The members must survive even duplicated, reordered and
+ * forged messages, which a real link never delivers.
  *
  * For its arguments, see sim_main().
  */
