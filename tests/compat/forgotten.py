@@ -28,6 +28,11 @@ def _raw(node: Node, kind: str) -> str:
 
 
 def check(trial: Trial) -> None:
+    """Checks that the records that the release has marked as forgotten are found by their due times and deleted.
+
+    This must work both in the store and in PostgreSQL.  Entities whose state was merely emptied must stay, and the records of a type
+    that the release has moved to another storage must wait for a purge.
+    """
     database = start_postgres(trial)
     store, host = Node(trial, "a").start(trial.old, kv="bootstrap = yes"), Node(trial, "b")
 

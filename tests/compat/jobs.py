@@ -117,7 +117,11 @@ def _check_queues(trial: Trial, where: str, node: Node, stored: dict[str, Any]) 
 
 
 def check_queues(trial: Trial) -> None:
-    """The old node crashes, so the new one also finds jobs that are marked as running."""
+    """Checks that waiting, delayed, running, failed and finished jobs can be read in full, from the store and from PostgreSQL.
+
+    The jobs must keep their keys, their order and their results, and the posts between entities and queues must survive too.  The old
+    node crashes, so the new one also finds jobs that are marked as running.
+    """
     database = start_postgres(trial)
     storages = {"store": "", "postgres": f"[postgres main]\nurl = {database}\ntypes = hardtack.jobs, order\n"}
 
@@ -144,7 +148,10 @@ def new_job(to: str, key: str, gate: str = "", **options: object) -> dict[str, o
 
 
 def check_mixed(trial: Trial) -> None:
-    """The queue moves to a new host and back, each time while a worker of the other version runs its jobs."""
+    """Checks that each version's workers run the jobs of the other version's hosts.
+
+    The queue moves to a new host and back, each time while a worker of the other version runs its jobs.
+    """
     store = Node(trial, "store").start(trial.old, kv="bootstrap = yes", more=ENTITIES)
     trees = {"old": trial.old, "new": trial.new}
 

@@ -10,6 +10,7 @@ UNKNOWN_OPTION = "unrecognized option|invalid option|ambiguous|n't allow|require
 
 
 def check_config(trial: Trial) -> None:
+    """Checks that every setting in the release's sample configuration is still known."""
     sample = (trial.old.root / "config/hardtack.conf").read_text()
     lines = [line.lstrip("#") for line in sample.splitlines() if re.fullmatch(r"#?(\[[a-z ]+\]|[a-z_]+ = .*)", line)]
     refused: dict[int, str] = {}
@@ -42,6 +43,7 @@ def _flags(usage: str) -> dict[str, bool]:
 
 
 def check_options(trial: Trial, words: tuple[str, ...] = ()) -> None:
+    """Checks that every command and option of the release is still known."""
     old, new = (run(tree.program, *words, "--help") for tree in (trial.old, trial.new))
     name = " ".join(("hardtack", *words))
     if not trial.expect(new.code == old.code, f"`{name}` is gone"):

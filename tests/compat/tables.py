@@ -65,6 +65,10 @@ def _results(database: str, calls: list[str]) -> list[str]:
 
 
 def check(trial: Trial) -> None:
+    """Checks that the rows and the recorded type of a table can be read in full.
+
+    The table's view must keep its expressions and values, and each SQL function must keep its results.
+    """
     database, node, wrong = start_postgres(trial), Node(trial, "a"), trial.work / "wrong"
 
     def start(tree: Tree) -> None:

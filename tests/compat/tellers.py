@@ -37,6 +37,10 @@ def _check_child(trial: Trial, node: Node) -> None:
 
 
 def check(trial: Trial) -> None:
+    """Checks that each version delivers the other's typed posts, runs their `otherwise`, and recognises its idempotency keys.
+
+    A repeating post must not be doubled.  A subprocess's key must be either used or refused, but never ignored.
+    """
     node = Node(trial, "a")
     for turn, tree in enumerate([trial.old, trial.new] * 2):
         node.start(tree, kv="" if turn else "bootstrap = yes", plugins=[teller(trial, tree, f"turn{turn}")],

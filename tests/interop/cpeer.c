@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cpeer - the peer of the interoperability tests on Hardtack: the same program
- * as peer/ is on ractor_cluster.  README.md describes its commands and options.
- * It ends when its standard input does. */
+/* cpeer - the interoperability tests' peer, implemented on Hardtack.  peer/ has
+ * the same program on ractor_cluster, and peer/src/main.rs describes its
+ * commands and options.  It exits when its standard input ends. */
 #include <hardtack.h>
 
 #include <stdio.h>

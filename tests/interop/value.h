@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* value.h - converts argument values between text (README.md, "Values"), memory
- * and the wire format of hardtack/args.h, for every type that ractor's derive
- * macro supports.  The text is exact, so a test can compare values as strings.
+/* value.h - converts argument values between text (see peer/src/value.rs),
+ * memory and the wire format of hardtack/args.h, for every type that ractor's
+ * derive macro supports.  The text is exact, so a test can compare values as
+ * strings.
  *
  * Thread: any; a value belongs to whoever made it.
  */

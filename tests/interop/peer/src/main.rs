@@ -1,7 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-//! A node of ractor_cluster for the interoperability tests: it takes commands on standard input and answers on
-//! standard output.  ../../README.md describes both; ../../cpeer.c is the same program on Hardtack.  It ends when its
-//! standard input does.
+//! A ractor_cluster node for the interoperability tests.  It reads commands from standard input, replies on standard
+//! output, and exits when its input ends.  ../../cpeer.c is the same program on Hardtack.
+//!
+//! Each command is one line of the form `ID COMMAND ARGUMENT ...`.  Its result is one line of JSON, either
+//! `{"id": ID, "ok": true, "value": ...}` or `{"id": ID, "ok": false, "error": "..."}`.  Calls run concurrently.
+//!
+//! - `dial HOST:PORT` and `dial-tls HOST:PORT SERVER_NAME` dial once.  The session's events report what happens next.
+//! - `sessions` lists the authenticated sessions, each with the fields `node`, `peer`, `connection` and `accepted`.
+//! - `spawn KIND NAME [GROUP ...]` spawns an actor, and returns its pid.  KIND is `probe`, `calc` or `text`, whose
+//!   message type is String.  A NAME of `-` means no name.  In the C peer, only an actor named `usual` has the default
+//!   mailbox limits.
+//! - `join NAME GROUP [SCOPE]` and `leave NAME GROUP [SCOPE]` change a local actor's groups.
+//! - `stop NAME` and `kill NAME` end a local actor.  `stop-remote TARGET` tries to stop a remote one.
+//! - `groups` lists `[scope, group]` for each group that has members.
+//! - `members GROUP [SCOPE]` lists a group's members, each with the fields `pid` and `remote`.  Any other fields,
+//!   such as `name` and `node`, are meant for human readers.
+//! - `cast TARGET VARIANT VALUE ...` and `cast-text TARGET VALUE` send a cast.  value.rs describes the values.
+//! - `call TARGET VARIANT TIMEOUT_MS VALUE ...` returns the reply.  A timeout of `-` means no timeout.  In the C peer,
+//!   the variant `Stock.Add` calls `Add` as a method of the service `Stock`.
+//! - `flood TARGET COUNT` casts Seq(0), Seq(1) and so on as fast as it can.  A call of SeqCheck() then returns how many
+//!   of them arrived in order.
+//! - `quit` exits.
+//!
+//! TARGET is either `GROUP`, which means the group's first remote member, or `GROUP#PID`.  A call can fail with
+//! `timeout`, or with `no reply`, which is ractor's term for a call that ended without a reply.  The C peer can also
+//! report `node down`, `no such actor`, `failed`, `expired` and `bad reply`.
+//!
+//! The peer also reports events, as lines that have the field `ev`:
+//!
+//! - `listening`, with `port` and `name`.
+//! - `opened`, `authenticated`, `ready` and `disconnected`, with `peer`, which is null until the name is known.  The
+//!   Rust peer adds `accepted`.  The C peer also reports `broken`, `resumed` and `leaving`.
+//! - `join` and `leave`, with `scope`, `group` and `members`.
+//! - `cast` and `call`, with `actor`, `variant` and `args`, when an actor receives a message.
+//!
+//! The options are `--name`, `--hostname`, `--port` (0 for any port), `--cookie`, `--listen ADDRESS`,
+//! `--mode isolated|transitive`, `--dial HOST:PORT` (which may be repeated), `--tls-cert`, `--tls-key`, `--tls-ca` and
+//! `--tls-mutual`.
 
 mod calc;
 mod options;

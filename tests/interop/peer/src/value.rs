@@ -1,6 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-//! How argument values are written in commands and reports: see ../../README.md, "Values".
-//! Every text form is exact, so that a test can compare strings.
+//! Converts argument values to and from the text that is used in commands and reports.  Each text is exact, so that a
+//! test can compare strings.
+//!
+//! | type | text |
+//! | --- | --- |
+//! | integers | decimal |
+//! | `bool` | `true` or `false` |
+//! | `f32`, `f64` | the bits in hex, as 8 or 16 digits |
+//! | `char` | the scalar value in hex |
+//! | `()` | `-` |
+//! | `String`, `Vec<u8>` | the bytes in hex, or `-` if empty |
+//! | other vectors | the elements separated by commas, or `-` if empty |
+//! | `Operands` | `A:B`, where each is written as an `f64` |
+//! | `Expression` | the same as a `String` |
+//! | `CalcResult` | the same as an `f64` |
+//!
+//! In a command, `@N` stands for a string of N letters that cycle from a to z, or for N bytes with the values
+//! `i % 251`.  In a report, a string or byte vector of more than 64 bytes is shown as `@LENGTH:FNV1A64`.
+//!
+//! The calculator's methods Add, Sub, Mul, Div and Eval take decimal numbers or the words of an expression instead.
+//! The probe has a cast and a call for each type, such as U8 and EchoU8.  probe.rs lists these, and the special ones.
 
 use ractor_cluster::derive_serialization_for_prost_type;
 
