@@ -32,8 +32,10 @@
  * recent messages.  A full window must leave room to spare in the writer's
  * outbox. */
 #define HTI_WINDOW_BYTES (UINT64_C(5) << 20)
-/* The largest size that a window can grow to.  Even if all messages suddenly
- * become large, this amounts to no more than 32 MiB. */
+/* The maximum size to which a window can grow, in units of demand.  A window
+ * that grew while the messages were small may suddenly be filled with large
+ * ones.  Each unit covers at most HTI_DEMAND_BYTES of a message, so even then
+ * the window amounts to no more than 32 MiB. */
 #define HTI_WINDOW_GROWN_MAX 8192
 
 /* The flow-control state of one stream.  Sizes are in units of demand; see
