@@ -13,6 +13,9 @@
  * - Memory use has been *low* for five seconds, meaning in the lower half of
  *   the range between its peak and its minimum since that peak.
  *
+ * A trim locks one arena at a time, and blocks any handler that allocates from
+ * that arena meanwhile.  The larger the backlog was, the longer this takes.
+ *
  * Only the watchdog thread calls these functions.  A zeroed struct is ready for
  * use. */
 #ifndef HTI_NODE_LOOP_TRIM_H
