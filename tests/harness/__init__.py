@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Helpers for the tests and benchmarks that run real processes.  tests/README.md lists the modules."""
+"""Helpers for the tests and benchmarks that run real processes.  tests/README.md says how to use them."""
 from .checks import Failed, Skipped, TimedOut, contains, equal
 from .node import ROOT, Node, Scene
 from .process import LIMIT_S, until
