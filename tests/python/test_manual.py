@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the programs of docs/python.md as they are printed.  Only the port 4697 is replaced by a free one."""
+"""Runs the programs of docs/python.md and docs/jobs.md as they are printed.  Only the port 4697 is replaced by a free one."""
 
 import asyncio
 import os
@@ -13,7 +13,8 @@ from pathlib import Path
 from support import BUILD, CLI, ROOT, Case, folder, run, until
 
 PAGE = (ROOT / "docs/python.md").read_text()
-PROGRAMS = dict(re.findall(r"```python\n# (\w+\.py)\n(.*?)```", PAGE, re.DOTALL))
+PROGRAM = re.compile(r"```python\n# (\w+\.py)\n(.*?)```", re.DOTALL)
+PROGRAMS = dict(PROGRAM.findall(PAGE + (ROOT / "docs/jobs.md").read_text()))
 
 NOTES = """
 syntax = "proto3";
@@ -76,6 +77,40 @@ with hardtack.blocking.Node(cookie_file="cookie", entities_alone=True, threads=1
     node.host(Pad)
     print(node.actor("pad/one", service=NOTES, timeout=60).Plan(Note(name="planned")).name)
 """
+OTHER_ORDERS = """
+import asyncio, hardtack, approval
+
+class Office(approval.Office):
+    def buy(self, item: str) -> str:
+        print("buy:", item)
+        if item == "gold":
+            raise hardtack.BadArguments("sold out")
+        return "receipt"
+
+async def main():
+    async with hardtack.Node(cookie_file="cookie", entities_alone=True, threads=1) as node:
+        node.host(approval.Order)
+        node.host_jobs()
+        node.work("office", Office())
+        orders = {item: node.entity(approval.Order, item, timeout=60) for item in ("tea", "gin", "gold", "rum")}
+        for item, order in orders.items():
+            await order.place(item)
+            await order.place(item)
+        await orders["gin"].decide(False)
+        await orders["gold"].decide(True)
+        await node.advance(days=2)
+        await orders["rum"].decide(True)
+        await node.advance(days=2)
+        for item, order in orders.items():
+            while await order.status() == "approved":
+                await asyncio.sleep(0.01)
+            try:
+                await order.decide(True)
+            except hardtack.Refused as error:
+                print(f"{item}: {error}")
+
+asyncio.run(main())
+"""
 
 
 class Manual(Case):
@@ -116,8 +151,8 @@ class Manual(Case):
         self.assertEqual(await process.wait(), 0)
 
     def test_every_program_is_run(self):
-        self.assertEqual(len(PROGRAMS), PAGE.count("```python"))
-        names = "counter ask motd workers supervised squares fleet bank typed door"
+        self.assertEqual(len(PROGRAM.findall(PAGE)), PAGE.count("```python"))
+        names = "counter ask motd workers supervised squares fleet bank typed door mail approval"
         self.assertEqual(set(PROGRAMS), {f"{name}.py" for name in names.split()})
 
     async def test_the_counter_and_its_callers(self):
@@ -147,6 +182,27 @@ class Manual(Case):
 
     async def test_the_bank(self):
         self.assertEqual(await self.python(self.write("bank.py")), "insufficient funds\n" + "7 left after 2 attempts\n" * 2)
+
+    async def test_the_mail_job(self):
+        self.write("mail.py")
+        for _ in range(2):
+            self.assertIn("sent to ann", (await self.python("mail.py")).splitlines())
+
+    async def test_an_order_that_is_approved_after_a_reminder(self):
+        expected = "mail: please approve rum\nmail: rum still needs your approval\nbought\n"
+        self.assertEqual(await self.python(self.write("approval.py")), expected)
+
+    async def test_each_order_ends_once_and_only_an_open_one_gets_a_reminder(self):
+        self.write("approval.py")
+        ends = {"tea": "expired", "gin": "rejected", "gold": "failed", "rum": "bought"}
+        expected = [
+            *(f"mail: please approve {item}" for item in ends),
+            *(f"mail: {item} still needs your approval" for item in ("tea", "rum")),
+            *(f"buy: {item}" for item in ("gold", "rum")),
+            *(f"{item}: the order is {step}" for item, step in ends.items()),
+        ]
+        lines = (await self.python("-c", OTHER_ORDERS)).splitlines()
+        self.assertCountEqual([line for line in lines if re.match(r"\w+: ", line)], expected)
 
     async def test_supervision_and_kinds(self):
         self.assertIn("255 in call 1", (await self.python(self.write("supervised.py"))).splitlines())
