@@ -42,8 +42,11 @@ PATH=$work/bin:$PATH "$work/scripts/setup-raft"
 nm "$object" | grep -q ' T raft_step$' || fail "the installed libraft was used"
 
 build() { MAKEFLAGS='' make -C "$root" BUILD="$work/debug" FETCHED="$work/build/deps" "$@" "$object" >"$work/log"; }
+canaries() { readelf -Wr "$object" | grep -c __stack_chk_fail; }
+build CFLAGS=-O2
+by_default=$(canaries) || fail "libraft is not hardened by default"
 build CFLAGS="-O2 -fstack-protector-all -fsanitize=address"
-nm "$object" | grep -q __stack_chk_fail || fail "libraft lacks the caller's hardening"
+[ "$(canaries)" -gt "$by_default" ] || fail "libraft lacks the caller's hardening"
 ! nm "$object" | grep -q __asan || fail "libraft needs the runtime of one build"
 for flags in "-O2 -fstack-protector-all" -O2; do
     build CFLAGS="$flags"
