@@ -16,9 +16,8 @@ enum way { PLAIN, ATTACHED, BY_DESCRIPTOR, WAYS };
 static const ht_dest to = {.name = "server"};
 static const char request[64];
 
-static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err answer(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_ok(self, call, request, sizeof(request));
     return HT_OK;
 }
@@ -33,9 +32,8 @@ static void serve(ht_node *node)
          "spawn");
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self, (void)arg;
     must(reply->err, "reply");
 }
 
@@ -54,7 +52,7 @@ static void call(ht_node *node, ht_actor *self, enum way way)
          "call");
     do {
         (void)poll(&(struct pollfd){ht_attach_fd(self), POLLIN, 0}, 1, -1);
-    } while (ht_receive_any(self, 0, &(ht_received){0}) != HT_OK);
+    } while (ht_receive_any(self, 0, &(ht_received){}) != HT_OK);
 }
 
 static void measure(ht_node *node, enum way way, uint32_t *samples)

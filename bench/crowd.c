@@ -73,12 +73,11 @@ static ht_err divide(ht_actor *self, const ht_msg *msg)
     return HT_OK;
 }
 
-static ht_err on_branch(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_branch(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct branch *branch = ht_state(self);
     uint64_t sum;
 
-    (void)call;
     if (branch == NULL) {
         return divide(self, msg);
     }
@@ -112,18 +111,16 @@ static ht_err skynet(ht_actor *self, void *arg)
 
 /* ---- a call beside busy actors ------------------------------------------ */
 
-static ht_err on_job(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_job(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     for (uint64_t end_ns = now_ns() + JOB_NS; now_ns() < end_ns;) {
     }
     atomic_fetch_add((atomic_uint *)ht_state(self), 1);
     return ht_cast(node, ht_self(self), "Job", NULL, 0);
 }
 
-static ht_err on_ping(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_ping(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return ht_reply_ok(self, call, NULL, 0);
 }
 

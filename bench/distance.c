@@ -23,9 +23,8 @@ static _Atomic uint64_t heard; /* casts */
 
 /* ---- the server --------------------------------------------------------- */
 
-static void write_on(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void write_on(ht_actor *self, ht_call call, ht_err state, void *)
 {
-    (void)arg;
     while (state == HT_OK) {
         state = ht_reply_more(self, call, payload, size);
     }
@@ -106,11 +105,10 @@ static ht_err read_stream(ht_actor *self, void *arg)
     return ht_stream_next_async(self, stream, 0, on_item, arg, NULL);
 }
 
-static ht_err cast_on(ht_actor *self, const ht_event *event)
+static ht_err cast_on(ht_actor *self, const ht_event *)
 {
     ht_err err;
 
-    (void)event;
     while ((err = ht_cast(ht_actor_node(self), server_ref, "data", payload,
                           size)) == HT_OK) {
         moved += size;
@@ -119,9 +117,8 @@ static ht_err cast_on(ht_actor *self, const ht_event *event)
     return ht_notify_writable(self, server_ref);
 }
 
-static ht_err begin_casts(ht_actor *self, void *arg)
+static ht_err begin_casts(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_notify_writable(self, server_ref);
 }
 

@@ -23,20 +23,16 @@
 static size_t peers, users;
 static _Atomic size_t heard;
 
-static ht_err hear(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err hear(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     heard++;
     return HT_OK;
 }
 
-static ht_err look(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err look(ht_actor *self, const ht_msg *, ht_call call)
 {
     size_t count = heard;
 
-    (void)msg;
     (void)ht_group_members(ht_actor_node(self), NULL, "room-0", NULL, 0);
     ht_reply_ok(self, call, &count, sizeof(count));
     return HT_OK;
@@ -123,7 +119,7 @@ static struct peer fork_peer(ht_node *(*start_node)(size_t), size_t number)
 static size_t ask(ht_node *from, size_t number)
 {
     char name[32];
-    ht_reply reply = {0};
+    ht_reply reply = {};
     size_t count;
 
     snprintf(name, sizeof(name), "n%zu", number);
@@ -218,7 +214,7 @@ static void broadcast(ht_node *hub)
 
 static void measure_meeting(void)
 {
-    int ports[PEERS_MAX] = {0};
+    int ports[PEERS_MAX] = {};
     ht_node *hub, *client;
 
     for (size_t i = 0; i < peers; i++) {

@@ -132,10 +132,8 @@ static void rpc_next(ht_actor *self)
     }
 }
 
-static ht_err rpc_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err rpc_handle(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     rpc_next(self);
     return HT_OK;
 }
@@ -211,12 +209,10 @@ static int run_rpc(size_t size, double seconds, int callers)
 
 /* ---- at a modest rate --------------------------------------------------- */
 
-static ht_err on_beats(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_beats(ht_actor *self, int fd, int, void *)
 {
     char beats[64];
 
-    (void)events;
-    (void)arg;
     for (ssize_t n = read(fd, beats, sizeof(beats));
          n > 0 && now_ns() < rpc.end; n--) {
         rpc_next(self);
@@ -231,7 +227,7 @@ static ht_err paced_init(ht_actor *self, void *arg)
 
 static double cpu_seconds(pid_t pid)
 {
-    struct timespec used = {0};
+    struct timespec used = {};
     clockid_t clock;
 
     if (clock_getcpuclockid(pid, &clock) == 0) {
@@ -323,22 +319,18 @@ static ht_err stream_some(ht_actor *self)
     return ht_cast(node, ht_self(self), "more", NULL, 0);
 }
 
-static ht_err stream_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err stream_handle(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     return stream_some(self);
 }
 
-static ht_err stream_event(ht_actor *self, const ht_event *event)
+static ht_err stream_event(ht_actor *self, const ht_event *)
 {
-    (void)event;
     return stream_some(self);
 }
 
-static void stream_end(ht_actor *self, const ht_exit *why)
+static void stream_end(ht_actor *, const ht_exit *why)
 {
-    (void)self;
     if (why->kind == HT_EXIT_FAILED) {
         fprintf(stderr, "link: sender failed: %s\n", why->text);
     }

@@ -41,7 +41,7 @@ struct message {
 
 /* In a cache line of its own, or the cores would wait for the benchmark. */
 struct counter {
-    _Alignas(64) uint64_t n;
+    alignas(64) uint64_t n;
 };
 
 static ht_node *node;
@@ -126,7 +126,7 @@ static void wait_for_ends(unsigned count)
  * clock now and then, and lets the tokens end. */
 
 struct member {
-    _Alignas(64) ht_ref next;
+    alignas(64) ht_ref next;
     uint64_t passed;
     uint64_t look; /* at the clock each time so many were passed; 0: never */
 };
@@ -135,12 +135,11 @@ static struct member members[RING];
 static unsigned tokens;
 static struct counter seen[SENDERS_MAX]; /* of each token, hops */
 
-static ht_err pass(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err pass(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct member *me = ht_state(self);
     struct message m = message_of(msg);
 
-    (void)call;
     /* A token is in one place at a time: no two write its count at once. */
     expect(m.number, seen[m.from].n);
     seen[m.from].n++;
@@ -244,16 +243,13 @@ static ht_err send_some(ht_actor *self, uint64_t from)
     return ht_cast(node, ht_self(self), "more", NULL, 0);
 }
 
-static ht_err sender_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err sender_handle(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     return send_some(self, (uint64_t)(uintptr_t)ht_state(self));
 }
 
-static ht_err sender_event(ht_actor *self, const ht_event *event)
+static ht_err sender_event(ht_actor *self, const ht_event *)
 {
-    (void)event;
     return send_some(self, (uint64_t)(uintptr_t)ht_state(self));
 }
 
@@ -336,11 +332,10 @@ static ht_err echo(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static void call_next(ht_actor *self);
 
-static void called(ht_actor *self, const ht_reply *reply, void *arg)
+static void called(ht_actor *self, const ht_reply *reply, void *)
 {
     uint64_t t = now_ns();
 
-    (void)arg;
     must(reply->err, "call");
     if (reply->len != SIZE || memcmp(reply->data, &rpc.m, SIZE) != 0) {
         fprintf(stderr, "local: another answer\n");
@@ -366,10 +361,8 @@ static void call_next(ht_actor *self)
          "call");
 }
 
-static ht_err caller_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err caller_handle(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     call_next(self);
     return HT_OK;
 }
@@ -436,19 +429,14 @@ static void ask_again(ht_actor *self, const ht_reply *reply, void *arg)
     }
 }
 
-static ht_err ask_by_callback(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ask_by_callback(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     ask_again(self, NULL, NULL);
     return HT_OK;
 }
 
-static ht_err ask_straight(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ask_straight(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     for (bool more = true; more;) {
         ht_reply reply;
 
@@ -487,13 +475,11 @@ static void run_straight(double seconds, unsigned calls)
 
 /* ---- idle ones ---------------------------------------------------------- */
 
-static ht_err start_many(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err start_many(ht_actor *self, const ht_msg *, ht_call)
 {
     static const ht_behavior behavior = {.handle = echo};
     unsigned *left = ht_state(self);
 
-    (void)msg;
-    (void)call;
     /* Not all in one turn: others have a right to theirs. */
     for (unsigned i = 0; i < 1000 && *left > 0; i++, (*left)--) {
         (void)spawn(&behavior, NULL, 0);
@@ -556,13 +542,12 @@ static void run_used(unsigned count)
 
 #define STRIDE 7919 /* a prime: they are taken back in another order */
 
-static ht_err cancel_timers(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err cancel_timers(ht_actor *self, const ht_msg *, ht_call call)
 {
     size_t count = *(size_t *)ht_state(self);
     ht_timer_id *ids = calloc(count, sizeof(*ids));
     uint64_t began;
 
-    (void)msg;
     for (size_t i = 0; i < count; i++) {
         must(ht_timer_start(self, 60000, 0, NULL, &ids[i]), "timer");
     }
@@ -608,14 +593,13 @@ static double renew_monitors(ht_actor *self,
     return (double)ns / (double)some;
 }
 
-static ht_err remove_monitors(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err remove_monitors(ht_actor *self, const ht_msg *, ht_call call)
 {
     static const ht_behavior behavior = {.handle = echo};
     size_t count = *(size_t *)ht_state(self), few = count < FEW ? count : FEW;
     ht_monitor_id *ids = calloc(count, sizeof(*ids));
     ht_ref target = spawn(&behavior, NULL, 0);
 
-    (void)msg;
     for (size_t i = 0; i < count; i++) {
         must(ht_monitor(self, target, &ids[i]), "monitor");
     }

@@ -78,7 +78,7 @@ static uint64_t ask(ht_node *node, const char *what)
 
 static void cast_to_all(ht_node *node, double seconds)
 {
-    uint8_t payload[64] = {0};
+    uint8_t payload[64] = {};
     uint64_t accepted = 0, began = now_ns();
 
     while ((double)(now_ns() - began) < seconds * 1e9) {

@@ -16,7 +16,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
@@ -103,7 +102,7 @@ static inline void join_hosts(int a, int b, uint64_t trip_ns)
     }
     prctl(PR_SET_TIMERSLACK, 1);
     for (;;) {
-        struct timespec wait = {0};
+        struct timespec wait = {};
         struct packet *p;
 
         take_packets(&packets, a, b, trip_ns / 2);

@@ -19,9 +19,8 @@ static struct {
     sem_t finished;
 } run;
 
-static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err work(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     usleep(run.handler_ms * 1000);
     return ht_reply_ok(self, call, NULL, 0);
 }
@@ -31,17 +30,15 @@ static double timeouts_passed(void)
     return (double)(now_ns() - run.began_ns) / 1e6 / run.timeout_ms;
 }
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self, (void)arg;
     run.answered += reply->err == HT_OK && timeouts_passed() >= 5;
 }
 
-static ht_err on_tick(ht_actor *self, const ht_event *event)
+static ht_err on_tick(ht_actor *self, const ht_event *)
 {
     double due = (double)(now_ns() - run.began_ns) * run.capacity * run.factor;
 
-    (void)event;
     if (timeouts_passed() >= 10) {
         printf("answered=%.3f\n",
                (double)run.answered / (run.capacity * 5e6 * run.timeout_ms));
@@ -57,12 +54,11 @@ static ht_err on_tick(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void on_measured(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_measured(ht_actor *self, const ht_reply *reply, void *)
 {
     uint64_t count = 1000 / run.handler_ms + 1;
     ht_timer_id timer;
 
-    (void)arg;
     must(reply->err, "measure");
     if (++run.answered == count) {
         run.capacity = (double)count / (double)(now_ns() - run.began_ns);

@@ -30,7 +30,7 @@ static void *run(void *arg)
 {
     const struct node *node = arg;
     struct epoll_event ready[NODES];
-    char bytes[40] = {0};
+    char bytes[40] = {};
 
     for (uint64_t second = 0;;) {
         uint64_t ms = now_ns() / 1000000;

@@ -17,9 +17,8 @@ static struct {
     sem_t finished;
 } run;
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_spawn_args(self).len == 64
                ? ht_stop(ht_actor_node(self), ht_self(self), NULL)
                : HT_EARGS;

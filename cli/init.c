@@ -65,7 +65,7 @@ static bool has_reached_node(const siginfo_t *info)
 
 /* Runs the init process's main loop, which reaps children and forwards signals
  * to the node. */
-static _Noreturn void run_init_loop(pid_t node, const sigset_t *all)
+[[noreturn]] static void run_init_loop(pid_t node, const sigset_t *all)
 {
     siginfo_t info;
 

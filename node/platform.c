@@ -75,15 +75,13 @@ uint64_t hti_server_round(struct hti_server *server, struct hti_loop *loop)
 
 /* ---- callbacks for the actor runtime ------------------------------------- */
 
-static uint64_t host_now_ns(void *arg)
+static uint64_t host_now_ns(void *)
 {
-    (void)arg;
     return hti_clock_ns();
 }
 
-static void host_random(void *arg, void *buf, size_t len)
+static void host_random(void *, void *buf, size_t len)
 {
-    (void)arg;
     randombytes_buf(buf, len);
 }
 
@@ -146,9 +144,8 @@ static ht_err host_watch(
     return HT_OK;
 }
 
-static uint64_t host_wall_ms(void *arg)
+static uint64_t host_wall_ms(void *)
 {
-    (void)arg;
     return hti_wall_ms();
 }
 

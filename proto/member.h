@@ -7,7 +7,6 @@
 #define HTI_PROTO_MEMBER_H
 
 #include <protobuf-c/protobuf-c.h>
-#include <stdbool.h>
 
 #include "proto/pb.h"
 

@@ -10,14 +10,13 @@
 #include "proto/validate.h"
 
 static struct hti_join_field
-join_field(const void *arg, const void *type, uint32_t number)
+join_field(const void *, const void *type, uint32_t number)
 {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field(type, number);
 
-    (void)arg;
     if (field == NULL) {
-        return (struct hti_join_field){0};
+        return (struct hti_join_field){};
     }
     /* The members of a oneof share one case field, so its offset serves as the
      * oneof's id. */

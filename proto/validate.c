@@ -103,7 +103,7 @@ static bool is_valid(struct check *check,
                      unsigned depth)
 {
     struct hti_pb_in in = hti_pb_open(bytes);
-    struct seen seen = {0};
+    struct seen seen = {};
     uint32_t key;
 
     if (depth >= HTI_PB_DEPTH_MAX) {
@@ -130,7 +130,7 @@ bool hti_pb_validate_for_join(const ProtobufCMessageDescriptor *message,
                               ht_bytes bytes,
                               bool *ret_may_recur)
 {
-    struct check check = {0};
+    struct check check = {};
 
     if (!is_valid(&check, message, bytes, 0)) {
         return false;

@@ -573,7 +573,7 @@ static void tear_writes(struct sim_disk *disk, struct inode *inode)
     }
     inode->tail = &inode->writes;
     free(inode->now.bytes);
-    inode->now = (struct data){0};
+    inode->now = (struct data){};
     if (inode->durable.len > 0) {
         write_data(&inode->now, 0, inode->durable.bytes, inode->durable.len);
     }

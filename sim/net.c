@@ -81,19 +81,15 @@ static void end_close(void *io_arg, ht_err why)
     }
 }
 
-static bool end_cert_matches(void *io_arg, const char *name, bool hardtack)
+static bool end_cert_matches(void *, const char *, bool)
 {
-    (void)io_arg;
-    (void)name;
-    (void)hardtack;
     return true;
 }
 
 /* Handles a link's request to resume reading.  There is nothing to do, because
  * the simulator checks on every step whether the link is ready to read. */
-static void end_read(void *io_arg)
+static void end_read(void *)
 {
-    (void)io_arg;
 }
 
 static const struct hti_link_io end_io = {
@@ -103,9 +99,8 @@ static const struct hti_link_io end_io = {
     .cert_matches = end_cert_matches,
 };
 
-static uint64_t relay_rtt_ns(void *io_arg)
+static uint64_t relay_rtt_ns(void *)
 {
-    (void)io_arg;
     return 20000;
 }
 

@@ -12,7 +12,7 @@
 struct kept {
     STAILQ_ENTRY(kept) link;
     ht_probe_event event;
-    _Alignas(max_align_t) char bytes[]; /* the event's data, then its text */
+    alignas(max_align_t) char bytes[]; /* the event's data, then its text */
 };
 
 struct ht_probe {
@@ -55,9 +55,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *self, const ht_reply *reply, void *)
 {
-    (void)arg;
     record_event(ht_state(self),
                  (ht_probe_event){.kind = HT_PROBE_REPLY,
                                   .text = reply->reason,
@@ -77,9 +76,8 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     ((ht_probe *)ht_state(self))->node = NULL;
 }
 

@@ -12,7 +12,6 @@
 #define HTI_TYPED_FIELD_H
 
 #include <protobuf-c/protobuf-c.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "proto/member.h"

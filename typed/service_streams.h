@@ -9,8 +9,6 @@
 #ifndef HTI_TYPED_SERVICE_STREAMS_H
 #define HTI_TYPED_SERVICE_STREAMS_H
 
-#include <stdbool.h>
-
 /* Returns whether a method has been declared as streaming.  `service` is the
  * service's fully qualified name. */
 bool hti_service_is_stream(const char *service, const char *method);

@@ -43,7 +43,7 @@ struct hti_failed_send *hti_flight_failed_send(const struct hti_flight *f,
     if (f->peer == 0 &&
         (hti_actor_flags(f->node, to.pid) & HTI_ACTOR_PROXY) != 0) {
         m->is_read = true;
-        m->to = (ht_ref){0};
+        m->to = (ht_ref){};
     }
     hti_failed_send_add_dest(m,
                              &(ht_dest){.name = f->has_name ? f->name : NULL});

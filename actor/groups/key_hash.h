@@ -11,7 +11,6 @@
 #ifndef HTI_ACTOR_GROUPS_KEY_HASH_H
 #define HTI_ACTOR_GROUPS_KEY_HASH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

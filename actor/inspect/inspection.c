@@ -118,7 +118,7 @@ static void deliver_results(ht_node *node,
         }
         pthread_mutex_unlock(&node->probes->lock);
         if (shown != HTI_SHOWN_DEFERRED) {
-            hti_origin_answer(node, &origin, HT_OK, "", (ht_bytes){0});
+            hti_origin_answer(node, &origin, HT_OK, "", (ht_bytes){});
         }
     }
 }
@@ -227,7 +227,7 @@ struct showing {
     const struct hti_inside *inside;
     bool deferred;
 };
-static _Thread_local struct showing *showing;
+static thread_local struct showing *showing;
 
 /* Marks the actor's inspections as waiting for another thread to call
  * hti_show_finish().  This is done right away, because that call may come
@@ -237,7 +237,7 @@ void hti_show_defer(ht_actor *self)
     if (showing != NULL && !showing->deferred) {
         showing->deferred = true;
         deliver_results(self->node, self->self_pid, showing->inside,
-                        HTI_SHOWN_DEFERRED, (ht_bytes){0});
+                        HTI_SHOWN_DEFERRED, (ht_bytes){});
     }
 }
 
@@ -265,7 +265,7 @@ static void show(ht_actor *a, const struct hti_inside *inside)
 
     if (out == NULL) {
         deliver_results(a->node, a->self_pid, inside, HTI_SHOWN_TRUNCATED,
-                        (ht_bytes){0});
+                        (ht_bytes){});
         free(text);
         return;
     }
@@ -306,10 +306,10 @@ void hti_inspection_serve(ht_actor *a)
     read_calls(a, &inside);
     if (a->behavior->show == NULL) {
         deliver_results(a->node, a->self_pid, &inside, HTI_SHOWN_NO_SHOW,
-                        (ht_bytes){0});
+                        (ht_bytes){});
     } else if (wait != NULL && is_being_built(in)) {
         deliver_results(a->node, a->self_pid, &inside, HTI_SHOWN_NO_STATE,
-                        (ht_bytes){0});
+                        (ht_bytes){});
     } else {
         show(a, &inside);
     }

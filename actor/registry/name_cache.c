@@ -4,7 +4,6 @@
 #include "actor/registry/name_cache.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -19,7 +19,7 @@
 /* Per-thread history of recent calls.  A call is part of a *series* if it
  * starts soon after the previous one ended, within the time given by the `spin`
  * setting. */
-static _Thread_local struct caller {
+static thread_local struct caller {
     struct hti_pauses pauses;
     uint64_t ended_ns;
     bool is_in_series;

@@ -86,9 +86,8 @@ static void move_to_front(struct hti_inbox *in, const struct place *at)
     to->first = item;
 }
 
-static bool never(const ht_actor *a, struct hti_item *item)
+static bool never(const ht_actor *, struct hti_item *)
 {
-    (void)a, (void)item;
     return false;
 }
 

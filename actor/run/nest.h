@@ -33,7 +33,7 @@ static inline ht_err hti_init_call(ht_actor *a)
  * stack's reserve. */
 static inline ht_err hti_init_inside(ht_actor *a, const ht_actor *outer)
 {
-    static _Thread_local struct hti_nest nest;
+    static thread_local struct hti_nest nest;
     struct hti_nest before;
     size_t needs = 0;
     ht_err err = HT_EOVERLOAD;

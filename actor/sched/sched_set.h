@@ -34,14 +34,14 @@ struct hti_sched_set {
 
     /* A bit mask of the schedulers that are about to sleep.  It is written
      * whenever a scheduler goes idle, hence the alignment. */
-    _Alignas(128) _Atomic uint64_t idle_scheds;
+    alignas(128) _Atomic uint64_t idle_scheds;
     /* A scheduler has been woken to help, but has not noticed yet. */
     _Atomic bool helper_is_waking;
     /* The number of schedulers that are resting, that is, temporarily not
      * stealing.  See steal.c. */
     _Atomic unsigned resting;
 
-    _Alignas(128) _Atomic uint64_t wakes; /* scheduler wakeups so far */
+    alignas(128) _Atomic uint64_t wakes; /* scheduler wakeups so far */
 };
 
 #endif /* HTI_ACTOR_SCHED_SCHED_SET_H */

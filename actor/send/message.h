@@ -59,12 +59,11 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
 
     if (HTI_MOSTLY(a->behavior->handle != NULL)) {
         a->served = msg;
-        err = a->behavior->handle(a, msg, (ht_call){0});
+        err = a->behavior->handle(a, msg, (ht_call){});
         a->served = NULL;
     }
-    return HTI_MOSTLY(err == HT_OK)
-               ? err
-               : hti_msg_handled(a, msg, (ht_call){0}, err);
+    return HTI_MOSTLY(err == HT_OK) ? err
+                                    : hti_msg_handled(a, msg, (ht_call){}, err);
 }
 
 /* Runs the actor's handler for a message.  If this returns an error, the caller

@@ -43,7 +43,7 @@ static bool skips_pause(ht_node *node,
     uint64_t now_ns = hti_now(node);
 
     if (now_ns - pauses->seen_ns > timeout_ms * UINT64_C(1000000)) {
-        *pauses = (struct hti_timed_out_pauses){0};
+        *pauses = (struct hti_timed_out_pauses){};
     }
     pauses->seen_ns = now_ns;
     if (pauses->free_casts == 0) {
@@ -136,7 +136,7 @@ void hti_pause_end(ht_actor *a, struct hti_item *item)
     if (item->kind == HTI_ITEM_TIMER) {
         note_timeout(a, pauses);
     } else {
-        *pauses = (struct hti_timed_out_pauses){0};
+        *pauses = (struct hti_timed_out_pauses){};
     }
     stop_pause(a);
     if (item->kind == HTI_ITEM_TIMER) {
@@ -271,7 +271,7 @@ ht_err hti_send_above(ht_node *node, ht_ref to, ht_msg **msg)
 ht_err
 hti_cast_or_pause(ht_actor *self, struct hti_view *view, uint32_t timeout_ms)
 {
-    ht_ref full = {0};
+    ht_ref full = {};
     ht_err err = hti_cast_above(self->node, view, &full);
 
     if (full.node != 0) {

@@ -12,13 +12,13 @@
 #include "base/report/explanation.h"
 #include "base/report/invalid.h"
 
-_Static_assert(sizeof(struct hti_failed_send) <= HTI_ERROR_MESSAGE_BYTES,
-               "a failed send must fit in the buffer for an error message");
+static_assert(sizeof(struct hti_failed_send) <= HTI_ERROR_MESSAGE_BYTES,
+              "a failed send must fit in the buffer for an error message");
 
-static _Thread_local char *last_failed_send;
+static thread_local char *last_failed_send;
 /* The last cast that this thread could not forward.  The actor's pid and its
  * count of handled items identify the callback that got the error. */
-static _Thread_local struct failed_forward {
+static thread_local struct failed_forward {
     uint64_t pid;
     uint32_t handled;
     ht_err err;
@@ -115,7 +115,7 @@ HTI_RARE ht_err hti_failed_send_to_dest(ht_err err,
                                         const char *method)
 {
     hti_failed_send_add_dest(
-        hti_failed_send_init(hti_last_failed_send(), err, (ht_ref){0}, method),
+        hti_failed_send_init(hti_last_failed_send(), err, (ht_ref){}, method),
         to);
     return err;
 }

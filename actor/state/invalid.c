@@ -12,7 +12,7 @@
  * invalid call for every message. */
 #define LINES_MAX 5
 
-static _Thread_local struct {
+static thread_local struct {
     bool is_on;
     const char *type, *why;
 } held;

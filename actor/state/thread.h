@@ -82,7 +82,7 @@ struct hti_thread {
     /* Metadata set by ht_send_for_user(); owned by this struct. */
     ht_bytes user;
 };
-extern _Thread_local struct hti_thread hti_thread;
+extern thread_local struct hti_thread hti_thread;
 
 /* Returns the actor whose callback this thread is running, or NULL if there is
  * none or it belongs to a different node. */
@@ -102,6 +102,6 @@ static inline bool hti_is_current(const ht_actor *self)
 
 /* Set while the sender on this thread is prepared to wait and retry.  A message
  * that a mailbox refuses is then not counted as dropped. */
-extern _Thread_local bool hti_sender_waits;
+extern thread_local bool hti_sender_waits;
 
 #endif /* HTI_ACTOR_STATE_THREAD_H */

@@ -5,7 +5,7 @@
 
 #include "base/os/error_message.h"
 
-static _Thread_local struct {
+static thread_local struct {
     const ht_actor *actor;
     uint64_t key;
     char *why;

@@ -69,7 +69,7 @@ uint32_t hti_crash_backoff_left_ms(struct hti_crash_backoff *h,
     }
     if (!hti_node_is_unreachable(node, h->lost[0]) ||
         !hti_node_is_unreachable(node, h->lost[1])) {
-        *h = (struct hti_crash_backoff){0};
+        *h = (struct hti_crash_backoff){};
         return 0;
     }
     if (!h->is_logged) {

@@ -85,11 +85,10 @@ static ht_err reaper_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void reaper_terminate(ht_actor *self, const ht_exit *why)
+static void reaper_terminate(ht_actor *self, const ht_exit *)
 {
     struct reaper *reaper = ht_state(self);
 
-    (void)why;
     /* If the reaper itself is ended early, tell all the remaining children to
      * stop now. */
     while (reaper->left > 0) {

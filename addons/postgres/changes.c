@@ -42,7 +42,7 @@ static void keep(struct list *list, struct change change)
 static void add_request(struct list *list, uint32_t number, ht_bytes changes)
 {
     struct change *all = list->items + list->count;
-    struct change next = {.request = htobe32(number)}, clear = {0};
+    struct change next = {.request = htobe32(number)}, clear = {};
     size_t count = 0;
 
     while (hte_row_next(&changes, &next.row)) {
@@ -132,7 +132,7 @@ bool htp_changes_encode(const ht_bytes *const *requests,
     const size_t overhead = 3 * HTP_ELEMENT_HEAD_BYTES + sizeof(uint32_t);
     size_t changes = 0, bytes = HTP_CHANGE_ARRAYS_MAX * HTP_ARRAY_HEAD_BYTES;
     bool has_empty = false;
-    struct list list = {0};
+    struct list list = {};
     char *memory;
 
     for (size_t i = 0; i < count; i++) {

@@ -44,7 +44,7 @@ static void end_call(struct driver *driver)
     (void)ht_timer_cancel(driver->self, driver->timer);
     driver->call.id = 0;
     hti_bytes_fini(&driver->args);
-    driver->args = (struct hti_bytes){0};
+    driver->args = (struct hti_bytes){};
 }
 
 static void fail_call(struct driver *driver, const char *why)
@@ -143,13 +143,10 @@ static void handle_session_state(struct driver *driver)
     }
 }
 
-static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_ready(ht_actor *, int, int, void *arg)
 {
     struct driver *driver = arg;
 
-    (void)self;
-    (void)fd;
-    (void)events;
     htp_session_advance(driver->session);
     handle_session_state(driver);
     return HT_OK;
@@ -167,14 +164,11 @@ static void send_call(struct driver *driver, ht_bytes args)
     }
 }
 
-static ht_err on_dialled(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_dialled(ht_actor *, int, int, void *arg)
 {
     struct driver *driver = arg;
     struct htp_session *session = htp_dial_session(driver->dial);
 
-    (void)self;
-    (void)fd;
-    (void)events;
     if (session != NULL && session->err != HT_OK) {
         fail(driver, session->why);
     } else if (session != NULL) {
@@ -257,11 +251,10 @@ static ht_err init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
     struct driver *driver = ht_state(self);
 
-    (void)why;
     fail(driver, "the node is stopping");
     free(driver);
 }
@@ -314,7 +307,7 @@ ht_err htp_log_driver_start(ht_node *node,
                             const char *conninfo,
                             char why[HTP_WHY_BYTES])
 {
-    struct htp_log_names names = {0};
+    struct htp_log_names names = {};
     struct htp_dial *first = NULL;
     const char *cause = NULL;
     ht_err err;

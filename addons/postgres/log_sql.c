@@ -94,9 +94,9 @@ static const char inspect[] = "SELECT identity::text, format::text, cluster,"
     "  LEFT JOIN hardtack_log a ON a.n = $2 AND a.id = "                       \
     "$3::int8, " FROM_CHECKED_HEAD ")"
 #define IF_ANCHORED "(SELECT anchor FROM site) = 0"
-_Static_assert(HTI_KV_ANCHOR_TRIMMED == 1 && HTI_KV_ANCHOR_LOST == 2 &&
-                   HTI_KV_JUMP_IF_OLD == 1 && HTI_KV_JUMP_NOW == 2,
-               "the statements have these numbers");
+static_assert(HTI_KV_ANCHOR_TRIMMED == 1 && HTI_KV_ANCHOR_LOST == 2 &&
+                  HTI_KV_JUMP_IF_OLD == 1 && HTI_KV_JUMP_NOW == 2,
+              "the statements have these numbers");
 
 /* Selects the head, followed by those of the next `count` entries that satisfy
  * `condition`.  The condition may refer to `total`, the cumulative size of the
@@ -186,7 +186,7 @@ static void send_statement(struct htp_session *session,
                            const ht_bytes args[PARAMETERS_MAX])
 {
     const char *values[PARAMETERS_MAX] = {identity};
-    int lengths[PARAMETERS_MAX] = {0}, formats[PARAMETERS_MAX] = {0};
+    int lengths[PARAMETERS_MAX] = {}, formats[PARAMETERS_MAX] = {};
 
     for (int i = 1; i < statements[which].count; i++) {
         values[i] = args[i].data;

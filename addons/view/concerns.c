@@ -333,13 +333,12 @@ static void collect_loaded_actors(const struct finding *f,
     }
 }
 
-static void collect_troubled_actors(const struct finding *f,
+static void collect_troubled_actors(const struct finding *,
                                     struct worst *worst,
                                     const struct htv_seen *seen)
 {
     const Hardtack__Admin__LookReply *look = seen->now.look;
 
-    (void)f;
     for (size_t i = 0; i < look->n_in_trouble; i++) {
         const Actor *actor = look->in_trouble[i];
 

@@ -134,7 +134,7 @@ static void add_line(struct lines *lines,
 {
     struct line *all =
         hti_grow(lines->all, &lines->cap, lines->count + 1, sizeof(*all));
-    struct hti_bytes text = {0};
+    struct hti_bytes text = {};
     char *name;
 
     put_name(&text, sample->name, strlen(sample->name), true);
@@ -296,7 +296,7 @@ char *htv_metrics_text(ht_node *node, size_t *ret_len)
 {
     char *bytes = NULL;
     FILE *out = open_memstream(&bytes, ret_len);
-    struct lines lines = {0};
+    struct lines lines = {};
     bool failed;
 
     if (out == NULL) {

@@ -30,7 +30,6 @@
 #define HTI_SURVEY_H
 
 #include <hardtack/base.h>
-#include <stdbool.h>
 
 #include "addons/view/dashboard.pb-c.h"
 #include "addons/view/queues.h"

@@ -24,7 +24,7 @@ void *hti_grow(void *items, size_t *cap, size_t count, size_t size)
 void hti_bytes_fini(struct hti_bytes *bytes)
 {
     free(bytes->data);
-    *bytes = (struct hti_bytes){0};
+    *bytes = (struct hti_bytes){};
 }
 
 uint8_t *hti_bytes_add(struct hti_bytes *bytes, size_t len)

@@ -13,7 +13,6 @@
 #ifndef BASE_DATA_DEADLINE_HEAP_H
 #define BASE_DATA_DEADLINE_HEAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

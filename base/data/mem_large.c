@@ -3,7 +3,6 @@
 #include "base/data/mem_large.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define SPARES  4
@@ -26,12 +25,12 @@ static uint64_t latest_ms; /* the time passed to the last hti_large_expire() */
  * milliseconds. */
 static void unlock_and_free(uint64_t before_ms)
 {
-    void *old[SPARES] = {0};
+    void *old[SPARES] = {};
 
     for (unsigned i = 0; i < SPARES; i++) {
         if (spares[i].since_ms < before_ms) {
             old[i] = spares[i].block;
-            spares[i] = (struct spare){0};
+            spares[i] = (struct spare){};
         }
     }
     pthread_mutex_unlock(&lock);
@@ -82,7 +81,7 @@ void *hti_large_take(size_t *bytes)
         struct spare spare = spares[i];
 
         if (spare.bytes >= *bytes && spare.bytes - *bytes <= *bytes / 2) {
-            spares[i] = (struct spare){0};
+            spares[i] = (struct spare){};
             pthread_mutex_unlock(&lock);
             *bytes = spare.bytes;
             return spare.block;

@@ -17,7 +17,6 @@
 #define BASE_DATA_MPSC_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/data/container.h"

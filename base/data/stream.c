@@ -206,5 +206,5 @@ void hti_stream_fini(struct hti_stream *stream)
     while (stream->first != NULL) {
         drop_first(stream);
     }
-    *stream = (struct hti_stream){0};
+    *stream = (struct hti_stream){};
 }

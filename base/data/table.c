@@ -39,7 +39,7 @@ static void split(UT_hash_table *table)
     UT_hash_bucket *low = high - bit;
     UT_hash_handle *hh = low->hh_head, *next;
 
-    *low = *high = (UT_hash_bucket){0};
+    *low = *high = (UT_hash_bucket){};
     for (; hh != NULL; hh = next) {
         next = hh->hh_next;
         bucket_add((hh->hashv & bit) != 0 ? high : low, hh);
@@ -110,7 +110,7 @@ unsigned hti_hash(const void *key, size_t len)
 
 uint64_t hti_hash_stable(const void *data, size_t len, uint64_t seed)
 {
-    unsigned char key[crypto_shorthash_KEYBYTES] = {0};
+    unsigned char key[crypto_shorthash_KEYBYTES] = {};
     unsigned char hash[crypto_shorthash_BYTES];
 
     hti_put_le(key, seed, sizeof seed);

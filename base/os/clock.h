@@ -7,14 +7,13 @@
 #define BASE_OS_CLOCK_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <time.h>
 
 #include <hardtack/base.h>
 
 static inline uint64_t hti_read_clock_ns(clockid_t clock)
 {
-    struct timespec now = {0};
+    struct timespec now = {};
 
     (void)clock_gettime(clock, &now);
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;

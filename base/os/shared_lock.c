@@ -11,7 +11,7 @@
 /* The index of the reader slot that this thread uses.  All threads start at 0,
  * and a thread that finds its slot taken moves to the next, so concurrent
  * readers soon end up in different slots. */
-static _Thread_local unsigned own_slot;
+static thread_local unsigned own_slot;
 
 bool hti_lock_init(struct hti_lock *lock)
 {

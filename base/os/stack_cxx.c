@@ -14,9 +14,8 @@
 struct hti_exceptions *linked_globals(void) __asm__(GET_GLOBALS)
     __attribute__((weak, visibility("default")));
 
-static int count_loads(struct dl_phdr_info *info, size_t size, void *ret_loads)
+static int count_loads(struct dl_phdr_info *info, size_t, void *ret_loads)
 {
-    (void)size;
     *(unsigned long long *)ret_loads = info->dlpi_adds;
     return 1;
 }

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <link.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -41,14 +40,13 @@ static void name_original(struct hti_symbol *symbol)
     }
 }
 
-static int find_file(struct dl_phdr_info *info, size_t size, void *arg)
+static int find_file(struct dl_phdr_info *info, size_t, void *arg)
 {
     struct search *search = arg;
     uintptr_t offset = search->address - info->dlpi_addr;
     bool is_program = info->dlpi_name[0] == '\0';
     const char *name = is_program ? program_invocation_name : info->dlpi_name;
 
-    (void)size;
     for (unsigned i = 0; i < info->dlpi_phnum; i++) {
         const ElfW(Phdr) *segment = &info->dlpi_phdr[i];
 

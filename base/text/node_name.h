@@ -4,7 +4,6 @@
 #ifndef BASE_TEXT_NODE_NAME_H
 #define BASE_TEXT_NODE_NAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The rule for the part of a node name before the @, and the function that

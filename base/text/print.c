@@ -3,7 +3,6 @@
  * function that can escape it. */
 #include "base/text/print.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

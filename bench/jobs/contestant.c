@@ -43,12 +43,11 @@ static void count_job(void)
     }
 }
 
-static void idle_run(Idle_Service *service,
-                     const Number *in,
+static void idle_run(Idle_Service *,
+                     const Number *,
                      Hardtack__Empty_Closure reply,
                      void *call)
 {
-    (void)service, (void)in;
     if (is_timed) {
         started_ns = now_ns();
     }
@@ -82,9 +81,8 @@ static void enqueue(ht_node *node, long n)
 }
 
 /* A client enqueues one job, waits until it is stored, and repeats. */
-static ht_err run_client(ht_actor *self, void *arg)
+static ht_err run_client(ht_actor *self, void *)
 {
-    (void)arg;
     for (long n = ++sent; n <= count; n = ++sent) {
         enqueue(ht_actor_node(self), n);
         count_job();

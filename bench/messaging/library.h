@@ -7,7 +7,6 @@
 #ifndef BENCH_MESSAGING_LIBRARY_H
 #define BENCH_MESSAGING_LIBRARY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

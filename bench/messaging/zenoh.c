@@ -52,7 +52,7 @@ static void open_session(const char *port, bool is_server)
 }
 
 /* The handler reads a message in place, unless it has arrived in fragments. */
-static void on_sample(z_loaned_sample_t *sample, void *arg)
+static void on_sample(z_loaned_sample_t *sample, void *)
 {
     static uint8_t whole[MESSAGE_BYTES_MAX];
     const z_loaned_bytes_t *payload = z_sample_payload(sample);
@@ -61,7 +61,6 @@ static void on_sample(z_loaned_sample_t *sample, void *arg)
     const uint8_t *bytes = whole;
     z_view_slice_t first;
 
-    (void)arg;
     require(len <= sizeof(whole) &&
                 z_bytes_slice_iterator_next(&slices, &first),
             "the size of a sample");
@@ -108,7 +107,7 @@ static void publish(const char *name)
 /* A publisher drops its messages until it knows of a subscriber. */
 static void await_subscriber(void)
 {
-    z_matching_status_t status = {0};
+    z_matching_status_t status = {};
 
     for (unsigned ms = 0; !status.matching; ms++) {
         usleep(1000);

@@ -37,12 +37,11 @@ static natsConnection *dial(const char *port, bool at_once)
 }
 
 static void
-handle(natsConnection *nats, natsSubscription *sub, natsMsg *msg, void *arg)
+handle(natsConnection *nats, natsSubscription *, natsMsg *msg, void *)
 {
     static uint64_t count;
     const char *reply = natsMsg_GetReply(msg);
 
-    (void)sub, (void)arg;
     if (reply == NULL) {
         count++;
     } else if (natsMsg_GetDataLength(msg) == 0) {

@@ -25,26 +25,24 @@ static void show(const struct player *player, const Match__Cursor *cursor)
     (void)!ht_service_more(player->call, &cursor->base);
 }
 
-static void on_change(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void on_change(ht_actor *, ht_call, ht_err state, void *arg)
 {
     struct player *player = arg;
 
-    (void)self, (void)call;
     if (state != HT_OK) {
         LIST_REMOVE(player, entry);
     }
 }
 
-static void match__join(Match__Match_Service *service,
-                        const Hardtack__Empty *in,
-                        Match__Cursor_Closure reply,
+static void match__join(Match__Match_Service *,
+                        const Hardtack__Empty *,
+                        Match__Cursor_Closure,
                         void *call)
 {
     static const Match__Cursor none = MATCH__CURSOR__INIT;
     struct match *match = ht_state(ht_current());
     struct player *player = malloc(sizeof(*player));
 
-    (void)service, (void)in, (void)reply;
     if (player == NULL || ht_call_watch(ht_current(), ht_service_call(call),
                                         on_change, free, player) != HT_OK) {
         free(player);
@@ -56,7 +54,7 @@ static void match__join(Match__Match_Service *service,
     show(player, &none);
 }
 
-static void match__move(Match__Match_Service *service,
+static void match__move(Match__Match_Service *,
                         const Match__Input *in,
                         Hardtack__Empty_Closure reply,
                         void *call)
@@ -66,7 +64,6 @@ static void match__move(Match__Match_Service *service,
     Match__Cursor cursor = MATCH__CURSOR__INIT;
     const struct player *player;
 
-    (void)service;
     cursor.number = ++match->moves;
     cursor.user = (char *)ht_current_user(ht_current());
     cursor.x = in->x;
@@ -78,20 +75,18 @@ static void match__move(Match__Match_Service *service,
     reply(&done, call);
 }
 
-static ht_err init(ht_actor *self, void *arg)
+static ht_err init(ht_actor *self, void *)
 {
-    (void)arg;
     ht_set_state(self, calloc(1, sizeof(struct match)));
     return ht_state(self) != NULL ? HT_OK : HT_ENOMEM;
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     free(ht_state(self));
 }
 
-static ht_err start(ht_node *node, const char *args)
+static ht_err start(ht_node *node, const char *)
 {
     static const Match__Match_Service service = MATCH__MATCH__INIT(match__);
     static const ht_behavior behavior = {.init = init,
@@ -104,7 +99,6 @@ static ht_err start(ht_node *node, const char *args)
         .streams = 1};
     ht_err err = ht_service_declare_stream(&match__match__descriptor, "Join");
 
-    (void)args;
     return err == HT_OK ? ht_entity_host(node, &type) : err;
 }
 

@@ -69,7 +69,7 @@ bool data_rows_are_stored(const struct data_rows *rows,
                           const char *type,
                           const char *id)
 {
-    uint8_t hash[DATA_HASH_BYTES] = {0};
+    uint8_t hash[DATA_HASH_BYTES] = {};
 
     return data_each_row_page(client, type, id, hash_page, hash) == EXIT_OK &&
            memcmp(hash, rows->hash, sizeof(hash)) == 0;

@@ -4,7 +4,6 @@
 #ifndef CLI_INSPECT_TOP_SCREEN_H
 #define CLI_INSPECT_TOP_SCREEN_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "addons/view/dashboard.pb-c.h"

@@ -14,7 +14,6 @@
 #ifndef CLI_SHELL_OUT_H
 #define CLI_SHELL_OUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Like hti_escape(), but escapes every direction mark. */

@@ -7,7 +7,6 @@
 
 #include <jansson.h>
 #include <protobuf-c/protobuf-c.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Converts a message to JSON.  Returns NULL if out of memory, or if a string is

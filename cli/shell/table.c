@@ -2,7 +2,6 @@
 #include "cli/shell/table.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -173,7 +172,7 @@ print_cell(const char *text, size_t width, bool right, bool last, FILE *out)
 
 void table_print(const struct table *table, FILE *out)
 {
-    size_t widths[TABLE_COLUMNS_MAX] = {0};
+    size_t widths[TABLE_COLUMNS_MAX] = {};
     size_t rows = table->rows / table->columns;
 
     if (table->failed) {

@@ -41,7 +41,7 @@ static uint64_t caller_new(const struct caller *model, const void *echo)
 
     if (caller != NULL) {
         *caller = *model;
-        caller->ref.node = (ht_bytes){0};
+        caller->ref.node = (ht_bytes){};
         memcpy(caller->echo, echo, len);
     }
     return (uintptr_t)caller;
@@ -162,7 +162,7 @@ static void write_exception(ht_term *t,
         (err == HT_EDENIED && reason[0] == '\0')) {
         ht_term_atom(t, "undef");
     } else {
-        (void)hti_term_of_result(t, err, reason, (ht_bytes){0});
+        (void)hti_term_of_result(t, err, reason, (ht_bytes){});
     }
     if (caller->trace_len > 0) {
         ht_term_list(t, 1);

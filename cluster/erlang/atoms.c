@@ -21,7 +21,7 @@ static const uint32_t budgets[HTI_ERL_BUDGETS] = {
  * craft different atoms that collide and are charged only once. */
 static struct hti_erl_key key_of(ht_bytes atom)
 {
-    uint64_t words[2] = {0};
+    uint64_t words[2] = {};
 
     if (atom.len >= sizeof words) {
         return HTI_ERL_KEY(ATOM, hti_erl_name_pid(atom),

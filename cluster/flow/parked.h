@@ -6,8 +6,6 @@
 #ifndef HTI_CLUSTER_FLOW_PARKED_H
 #define HTI_CLUSTER_FLOW_PARKED_H
 
-#include <stdbool.h>
-
 struct hti_cluster;
 
 /* Returns whether any link has parked casts.  These were accepted from their

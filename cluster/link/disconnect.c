@@ -273,7 +273,7 @@ static bool settle(struct hti_cluster *c, struct hti_dial *dial, uint64_t order)
     if (stays) {
         /* Recompute the link's heartbeat interval and silence timeout from the
          * remaining targets. */
-        hti_link_set_times(link, (struct hti_link_times){0});
+        hti_link_set_times(link, (struct hti_link_times){});
         hti_dials_attached(c, link);
     }
     return true;

@@ -16,7 +16,6 @@
 #ifndef HTI_CLUSTER_LINK_ELECTION_H
 #define HTI_CLUSTER_LINK_ELECTION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,7 +16,6 @@
 #ifndef HTI_CLUSTER_OUTBOX_RTT_ESTIMATE_H
 #define HTI_CLUSTER_OUTBOX_RTT_ESTIMATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A snapshot of the link, taken when the response to a ping arrives. */

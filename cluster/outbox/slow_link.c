@@ -22,8 +22,8 @@
 
 /* On a slow link, frames larger than hti_queues_slow_link_window() are
  * fragmented. */
-_Static_assert(HTI_BUNDLE_BYTES_MAX <= 4 * STEP_BYTES_MIN,
-               "the thinnest line must not cut a bundle into fragments");
+static_assert(HTI_BUNDLE_BYTES_MAX <= 4 * STEP_BYTES_MIN,
+              "the thinnest line must not cut a bundle into fragments");
 
 /* Returns the time that a window as large as the cap should take to drain.  The
  * extra 250 ms keeps a link with a lot of jitter busy. */

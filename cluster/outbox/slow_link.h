@@ -16,7 +16,6 @@
 #ifndef HTI_CLUSTER_OUTBOX_SLOW_LINK_H
 #define HTI_CLUSTER_OUTBOX_SLOW_LINK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The initial cap, roughly what TCP sends in its first round trip. */

@@ -50,7 +50,7 @@ ht_err hti_cookies_of(const char *text,
                       const char *what,
                       struct hti_cookies *ret_cookies)
 {
-    struct hti_cookies cookies = {0};
+    struct hti_cookies cookies = {};
     size_t len = strlen(text);
     ht_err err = text_new(len, &cookies.text);
 
@@ -98,7 +98,7 @@ ht_err hti_cookies_of_lines(const char *text,
                             const char *what,
                             struct hti_cookies *ret_cookies)
 {
-    struct hti_cookies cookies = {0};
+    struct hti_cookies cookies = {};
     ht_err err = hti_cookies_of(text, what, &cookies);
 
     if (err != HT_OK) {
@@ -140,7 +140,7 @@ static bool has_utf16_mark(const char *text, size_t len)
  * decoding them would yield different cookies than the raw bytes did. */
 static ht_err find_marks(struct hti_cookies *cookies, size_t len)
 {
-    struct hti_cookies plain = {0};
+    struct hti_cookies plain = {};
     char why[HTI_WHY_BYTES];
     size_t plain_len = len;
     ht_err err = text_new(HTI_COOKIE_FILE_BYTES_MAX, &plain.text);
@@ -199,7 +199,7 @@ ht_err hti_cookies_read_any(const char *path,
                             enum hti_cookie_kind kind,
                             struct hti_cookies *ret_cookies)
 {
-    struct hti_cookies cookies = {0};
+    struct hti_cookies cookies = {};
     ht_err err = text_new(HTI_COOKIE_FILE_BYTES_MAX, &cookies.text);
 
     if (err == HT_OK) {

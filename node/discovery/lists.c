@@ -119,7 +119,7 @@ static ht_err read_host(const char *host, int port, struct hti_list *list)
     }
     for (const struct addrinfo *at = found; at != NULL && err == HT_OK;
          at = at->ai_next) {
-        struct sockaddr_storage address = {0};
+        struct sockaddr_storage address = {};
         char text[HTI_IP_TEXT_MAX];
 
         memcpy(&address, at->ai_addr, at->ai_addrlen);

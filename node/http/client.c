@@ -181,7 +181,7 @@ static size_t on_body(char *data, size_t size, size_t count, void *arg)
 void hti_http_response_fini(struct hti_http_response *response)
 {
     hti_bytes_fini(&response->body);
-    *response = (struct hti_http_response){0};
+    *response = (struct hti_http_response){};
 }
 
 /* ---- error messages ------------------------------------------------------ */
@@ -408,9 +408,8 @@ ht_err hti_http_client_add_header(struct hti_http_client *c,
 /* Opens a socket for libcurl with close-on-exec set.  The sockets that libcurl
  * opens itself would be inherited by child processes. */
 static curl_socket_t
-open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *address)
+open_socket(void *, curlsocktype, struct curl_sockaddr *address)
 {
-    (void)arg, (void)purpose;
     return socket(address->family, address->socktype | SOCK_CLOEXEC,
                   address->protocol);
 }

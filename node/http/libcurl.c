@@ -27,7 +27,7 @@ static char load_failure[300];
 
 static void load(void)
 {
-    const struct hti_symbol symbols[] = {HTI_CURL_FUNCTIONS(SYMBOL){0}};
+    const struct hti_symbol symbols[] = {HTI_CURL_FUNCTIONS(SYMBOL){}};
 
     if (!hti_shared_library_load("libcurl.so.4", symbols, load_failure,
                                  sizeof load_failure)) {

@@ -32,7 +32,7 @@
     X(slist_free_all)
 
 /* Pointers to libcurl's functions, valid once hti_curl_load() has succeeded. */
-#define HTI_CURL_MEMBER(name) __typeof__(curl_##name) *(name);
+#define HTI_CURL_MEMBER(name) typeof(curl_##name) *(name);
 extern struct hti_curl {
     HTI_CURL_FUNCTIONS(HTI_CURL_MEMBER)
 } hti_curl;

@@ -14,12 +14,11 @@ const char *hti_http_unavailable(void)
            "headers; install them, and build again after `make clean`";
 }
 
-ht_err hti_http_client_new(const struct hti_http_options *options,
-                           struct hti_http_client **ret_client,
+ht_err hti_http_client_new(const struct hti_http_options *,
+                           struct hti_http_client **,
                            char *why,
                            size_t why_len)
 {
-    (void)options, (void)ret_client;
     (void)hti_utf8_format(why, why_len, "%s", hti_http_unavailable());
     return HT_ECONFIG;
 }
@@ -27,41 +26,34 @@ ht_err hti_http_client_new(const struct hti_http_options *options,
 /* The remaining functions are stubs.  No client can exist, so they are here
  * only to let their callers link. */
 
-void hti_http_client_free(struct hti_http_client *client)
+void hti_http_client_free(struct hti_http_client *)
 {
-    (void)client;
 }
 
-ht_err hti_http_client_add_header(struct hti_http_client *client,
-                                  const char *name,
-                                  const char *value)
+ht_err
+hti_http_client_add_header(struct hti_http_client *, const char *, const char *)
 {
-    (void)client, (void)name, (void)value;
     return HT_ECONFIG;
 }
 
-void hti_http_client_stop(struct hti_http_client *client, uint32_t grace_ms)
+void hti_http_client_stop(struct hti_http_client *, uint32_t)
 {
-    (void)client, (void)grace_ms;
 }
 
-bool hti_http_client_pause(struct hti_http_client *client, uint32_t ms)
+bool hti_http_client_pause(struct hti_http_client *, uint32_t)
 {
-    (void)client, (void)ms;
     return true;
 }
 
-const char *hti_http_send(struct hti_http_client *client,
-                          const struct hti_http_request *request,
-                          struct hti_http_response *response)
+const char *hti_http_send(struct hti_http_client *,
+                          const struct hti_http_request *,
+                          struct hti_http_response *)
 {
-    (void)client, (void)request, (void)response;
     return hti_http_unavailable();
 }
 
-void hti_http_response_fini(struct hti_http_response *response)
+void hti_http_response_fini(struct hti_http_response *)
 {
-    (void)response;
 }
 
 #endif /* HTI_WITH_LIBCURL */

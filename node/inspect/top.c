@@ -119,7 +119,7 @@ static void rank_actors(struct scan *scan)
 {
     ht_node *node = scan->rows->node;
     bool has_shed = hti_shed_is_recent(node);
-    ht_actor_info info = {0};
+    ht_actor_info info = {};
 
     while (hti_rt_actor_next(node, &info)) {
         uint64_t pid = info.ref.pid;

@@ -31,9 +31,8 @@ static void revoke_conn(struct hti_conn *conn, ht_err why, const char *text)
     hti_conn_close(conn, why, text);
 }
 
-static void on_timer(struct hti_loop_timer *timer, uint64_t now_ms)
+static void on_timer(struct hti_loop_timer *timer, uint64_t)
 {
-    (void)now_ms;
     hti_conn_revalidate(
         HTI_CONTAINER(timer, struct hti_conn, revalidation_timer));
 }

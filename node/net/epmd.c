@@ -43,7 +43,7 @@ struct hti_epmd {
  * accepts this much in a single write. */
 static bool send_request(int fd, ht_bytes head, const char *name, size_t zeros)
 {
-    uint8_t request[32 + HTI_NAME_BYTES_MAX] = {0};
+    uint8_t request[32 + HTI_NAME_BYTES_MAX] = {};
     size_t name_len = strcspn(name, "@"), len = head.len + name_len + zeros;
 
     hti_put_be(request, len, 2);
@@ -134,7 +134,7 @@ static void finish_attempt(struct hti_epmd *e, enum outcome outcome)
     }
 }
 
-static void on_ready(struct hti_io *io, int events)
+static void on_ready(struct hti_io *io, int)
 {
     struct hti_epmd *e = HTI_CONTAINER(io, struct hti_epmd, io);
     const uint8_t *answer = e->answer.bytes;
@@ -142,7 +142,6 @@ static void on_ready(struct hti_io *io, int events)
                      ? send_registration(e) && hti_io_set(io, HT_READ) == HT_OK
                      : receive(e->fd, &e->answer);
 
-    (void)events;
     if (!is_ok || (e->answer.len > 0 && answer[0] != REGISTERED &&
                    answer[0] != REGISTERED_OLD)) {
         finish_attempt(e, NO_MAPPER);

@@ -191,11 +191,10 @@ static void backoff(struct hti_listener *l, int error)
                   l->io.loop->now_ms + BACKOFF_MS);
 }
 
-static void on_ready(struct hti_io *io, int events)
+static void on_ready(struct hti_io *io, int)
 {
     struct hti_listener *l = HTI_CONTAINER(io, struct hti_listener, io);
 
-    (void)events;
     for (unsigned i = 0; i < ACCEPTS_MAX; i++) {
         struct sockaddr_storage peer;
         int fd = hti_accept(l->fd, &peer);

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -77,7 +76,7 @@ const char *hti_admin_socket_choose(char *path, size_t len)
         directory = temporary;
     }
     if (strlen(socket_in(directory, path, len)) >=
-        sizeof((struct sockaddr_un){0}.sun_path)) {
+        sizeof((struct sockaddr_un){}.sun_path)) {
         return "the path is too long for a socket";
     }
     if (directory == temporary) {

@@ -15,7 +15,7 @@
 
 static _Atomic unsigned users;
 static _Atomic bool is_closed, has_stopped_all;
-static _Thread_local bool has_entered;
+static thread_local bool has_entered;
 
 void hti_openssl_leave(void)
 {

@@ -12,8 +12,6 @@
 #ifndef HTI_NODE_OS_OPENSSL_EXIT_H
 #define HTI_NODE_OS_OPENSSL_EXIT_H
 
-#include <stdbool.h>
-
 /* Registers a handler to run at the start of OpenSSL's cleanup.  Does nothing
  * with OpenSSL 4, which has no such hook and does not clean up
  * automatically. */

@@ -17,7 +17,6 @@
 #define HTI_NODE_OS_RING_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
 
@@ -27,14 +26,14 @@
  * apart because processors fetch cache lines in pairs. */
 struct hti_ring_side {
     /* Total bytes copied; wraps around. */
-    _Alignas(128) _Atomic uint32_t position;
-    _Alignas(128) _Atomic uint32_t wants_wake;
+    alignas(128) _Atomic uint32_t position;
+    alignas(128) _Atomic uint32_t wants_wake;
 };
 
 /* The layout of the shared memory, which must initially be all zeros. */
 struct hti_ring {
     struct hti_ring_side writer, reader;
-    _Alignas(4096) uint8_t bytes[HTI_RING_BYTES];
+    alignas(4096) uint8_t bytes[HTI_RING_BYTES];
 };
 
 /* The private state of one side. */

@@ -7,7 +7,6 @@
 #ifndef HTI_NODE_OS_SHARED_LIBRARY_H
 #define HTI_NODE_OS_SHARED_LIBRARY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The name of a library function, and the function pointer in which to store

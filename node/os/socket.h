@@ -7,7 +7,6 @@
 #ifndef HTI_NODE_OS_SOCKET_H
 #define HTI_NODE_OS_SOCKET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <sys/types.h>

@@ -77,13 +77,10 @@ static ht_err unusable(const struct hti_tls_file *file,
 
 /* A passphrase callback that fails instead of prompting, and records in *arg
  * that a passphrase was needed. */
-static int refuse_passphrase(char *buf, int size, int writing, void *arg)
+static int refuse_passphrase(char *, int, int, void *arg)
 {
     bool *asked = arg;
 
-    (void)buf;
-    (void)size;
-    (void)writing;
     *asked = true;
     return -1;
 }

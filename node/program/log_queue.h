@@ -12,7 +12,6 @@
 #define HTI_NODE_PROGRAM_LOG_QUEUE_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #define HTI_LOG_QUEUE_BYTES (256 * 1024)

@@ -30,14 +30,14 @@ struct hti_stamp hti_stamp_of(const char *path)
 {
     struct stat st;
 
-    return stat(path, &st) == 0 ? stamp_from(&st) : (struct hti_stamp){0};
+    return stat(path, &st) == 0 ? stamp_from(&st) : (struct hti_stamp){};
 }
 
 static struct hti_stamp stamp_of_open(int fd)
 {
     struct stat st;
 
-    return fstat(fd, &st) == 0 ? stamp_from(&st) : (struct hti_stamp){0};
+    return fstat(fd, &st) == 0 ? stamp_from(&st) : (struct hti_stamp){};
 }
 
 bool hti_stamp_equal(const struct hti_stamp *a, const struct hti_stamp *b)

@@ -4,7 +4,6 @@
 
 #include <hardtack/plugin.h>
 #include <link.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 #include <unistd.h>
@@ -146,7 +145,7 @@ static enum hti_elf check_segments(const struct file *file)
 enum hti_elf hti_elf_check(int fd, uint64_t size)
 {
     struct file file = {.fd = fd, .size = size};
-    ElfW(Ehdr) head = {0};
+    ElfW(Ehdr) head = {};
     ssize_t len = pread(fd, &head, sizeof(head), 0);
 
     if (memcmp(head.e_ident, "#!", 2) == 0) {
@@ -217,7 +216,7 @@ unsigned hti_elf_plugin_abi(int fd, uint64_t size)
 {
     const struct file file = {.fd = fd, .size = size};
     ElfW(Ehdr) head;
-    ElfW(Shdr) symbols = {0}, names, data;
+    ElfW(Shdr) symbols = {}, names, data;
     ElfW(Sym) symbol;
     unsigned abi;
 

@@ -131,7 +131,7 @@ static ht_err make_argv(struct command *command,
         spec->script != NULL ? sizeof(python) / sizeof(python[0]) : 0;
     bool is_plugin = spec->plugin != NULL;
 
-    _Static_assert(HTI_FD_CODE == 6, "the command names another descriptor");
+    static_assert(HTI_FD_CODE == 6, "the command names another descriptor");
     if (asprintf(&command->words, "%s%s", is_plugin ? HTI_RUN_PLUGIN " " : "",
                  is_plugin ? spec->name : spec->args) < 0) {
         command->words = NULL;
@@ -162,7 +162,7 @@ static ht_err make_environment(struct command *command, const char *secret)
 {
     size_t count = 0, kept = 0;
 
-    _Static_assert(HTI_FD_LINK == 3, "the variable names another descriptor");
+    static_assert(HTI_FD_LINK == 3, "the variable names another descriptor");
     while (environ != NULL && environ[count] != NULL) {
         count++;
     }

@@ -51,13 +51,12 @@ static uint64_t open_files(void)
     return count > 3 ? count - 3 : 0;
 }
 
-static void read_process(ht_metric_rows *rows, void *arg)
+static void read_process(ht_metric_rows *rows, void *)
 {
     struct process row = {.resident_bytes = hti_machine_resident(),
                           .open_files = open_files()};
-    struct rlimit files = {0};
+    struct rlimit files = {};
 
-    (void)arg;
     row.cpu_us = hti_read_clock_ns(CLOCK_PROCESS_CPUTIME_ID) / 1000;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     row.files_max = files.rlim_cur;

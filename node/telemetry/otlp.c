@@ -82,7 +82,7 @@ static void post(struct hti_otlp *o)
         .body = {o->body.data, o->body.len},
         .timeout_ms = o->settings.timeout_ms,
         .response_max = ANSWER_BYTES_MAX};
-    struct hti_http_response response = {0};
+    struct hti_http_response response = {};
 
     o->failure = hti_http_send(o->client, &request, &response);
     o->status = response.status;
@@ -253,7 +253,7 @@ ht_err hti_otlp_start(ht_node *node,
         return HT_ENOMEM;
     }
     *o = (struct hti_otlp){.node = node, .settings = *settings};
-    *settings = (struct hti_otlp_settings){0};
+    *settings = (struct hti_otlp_settings){};
     err = make_client(o);
     err = err == HT_OK ? start_thread(o) : err;
     if (err != HT_OK) {

@@ -167,7 +167,7 @@ static int64_t read_date(const char *text)
 {
     static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
     const char *comma = strchr(text, ',');
-    struct tm tm = {0};
+    struct tm tm = {};
 
     text = comma != NULL ? strptime(comma, ", %d ", &tm) : NULL;
     for (size_t i = 0; text != NULL && i < 12; i++) {

@@ -45,11 +45,8 @@ static int pipe_write(BIO *bio, const char *data, int len)
     return (int)n;
 }
 
-static long pipe_ctrl(BIO *bio, int cmd, long num, void *ptr)
+static long pipe_ctrl(BIO *, int cmd, long, void *)
 {
-    (void)bio;
-    (void)num;
-    (void)ptr;
     return cmd == BIO_CTRL_FLUSH ? 1 : 0;
 }
 

@@ -21,7 +21,7 @@ static inline ht_bytes hti_trace_part(const ht_trace *trace,
                                       uint8_t room[HTI_TRACE_ENCODED_MAX])
 {
     return trace != NULL ? (ht_bytes){room, hti_trace_encode(trace, room)}
-                         : (ht_bytes){0};
+                         : (ht_bytes){};
 }
 /* Extracts the origin from a call record.  The `caller`, `node`, `link`, `to`
  * and `tag` fields are left zero. */

@@ -99,7 +99,7 @@ bool hti_record_read(const uint8_t *bytes, struct hti_record *ret_record)
     ret_record->epoch = 0;
     memcpy(lens, bytes + FIXED_BYTES, sizeof(lens));
     for (unsigned i = 0; i < HTI_RECORD_PARTS; i++) {
-        *parts[i] = lens[i] != ABSENT ? (ht_bytes){at, lens[i]} : (ht_bytes){0};
+        *parts[i] = lens[i] != ABSENT ? (ht_bytes){at, lens[i]} : (ht_bytes){};
         at += parts[i]->len;
         ends |= *at++;
     }

@@ -44,32 +44,28 @@ static inline unsigned long label(uint64_t pid)
 
 /* ---- peers -------------------------------------------------------------- */
 
-static inline void on_advertise(void *arg, uint64_t pid, const char *name)
+static inline void on_advertise(void *, uint64_t pid, const char *name)
 {
-    (void)arg;
     note(told, "advertise %lu '%s'\n", label(pid), name);
 }
 
-static inline void on_withdraw(void *arg, uint64_t pid, bool grouped)
+static inline void on_withdraw(void *, uint64_t pid, bool grouped)
 {
-    (void)arg;
     note(told, "withdraw %lu%s\n", label(pid), grouped ? " from groups" : "");
 }
 
-static inline void on_named(void *arg, const struct hti_told_name *name)
+static inline void on_named(void *, const struct hti_told_name *name)
 {
-    (void)arg;
     note(told, "named %lu '%s'\n", label(name->pid), name->text);
 }
 
-static inline void on_grouped(void *arg,
+static inline void on_grouped(void *,
                               bool joined,
                               const char *scope,
                               const char *group,
                               uint64_t pid,
                               const char *name)
 {
-    (void)arg;
     if (joined) {
         note(told, "joined %s/%s %lu '%s'\n", scope, group, label(pid), name);
     } else {
@@ -77,13 +73,12 @@ static inline void on_grouped(void *arg,
     }
 }
 
-static inline size_t on_cast_many(void *arg,
+static inline size_t on_cast_many(void *,
                                   const struct hti_view *view,
                                   ht_ref *to,
                                   size_t count,
                                   ht_err *ret_why)
 {
-    (void)arg;
     *ret_why = HT_OK;
     for (size_t i = 0; i < count; i++) {
         note(told, "cast %lu/%lu %.*s\n", (unsigned long)to->node,
@@ -111,9 +106,8 @@ static const struct hti_remote_ops peers = {.advertise = on_advertise,
 
 /* ---- actors ------------------------------------------------------------- */
 
-static inline ht_err on_event(ht_actor *self, const ht_event *event)
+static inline ht_err on_event(ht_actor *, const ht_event *event)
 {
-    (void)self;
     if (event->kind == HT_EVENT_NODE && event->u.node.event != HT_NODE_OPENED &&
         !event->u.node.hidden) {
         static const char *const names[] = {
@@ -140,13 +134,12 @@ static inline ht_err on_event(ht_actor *self, const ht_event *event)
 
 /* "watch" and "unwatch" start and stop a group monitor.  Their arguments are
  * the scope and the group, each NUL-terminated, with "-" as a wildcard. */
-static inline ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+static inline ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call)
 {
     const char *variant = ht_msg_variant(msg);
     const char *scope = ht_msg_args(msg).data;
     const char *group;
 
-    (void)call;
     if (strcmp(variant, "hello") == 0) {
         note(heard, "hello %lu\n", label(ht_self(self).pid));
         return HT_OK;
@@ -222,9 +215,8 @@ static inline void check_log(char *log, const char *want)
     log[0] = '\0';
 }
 
-static inline int setup(void **state)
+static inline int setup(void **)
 {
-    (void)state;
     told[0] = heard[0] = '\0';
     actors_count = 0;
     node = host_new(&host);
@@ -232,9 +224,8 @@ static inline int setup(void **state)
     return 0;
 }
 
-static inline int teardown(void **state)
+static inline int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }

@@ -28,9 +28,8 @@ static uint64_t gone_below; /* op_is_gone() is true for tags below this */
 static unsigned links_checked;
 
 static inline ht_err
-op_cast(void *arg, uint64_t handle, const struct hti_view *view)
+op_cast(void *, uint64_t handle, const struct hti_view *view)
 {
-    (void)arg;
     tracer_note(
         &peer, "cast(%llx.%llu:%.*s:%.*s%s%.*s) ", (unsigned long long)handle,
         (unsigned long long)view->to, (int)view->variant.len,
@@ -41,13 +40,12 @@ op_cast(void *arg, uint64_t handle, const struct hti_view *view)
     return cast_err;
 }
 
-static inline ht_err op_call(void *arg,
+static inline ht_err op_call(void *,
                              uint64_t handle,
                              const struct hti_view *view,
                              uint64_t tag,
                              uint32_t timeout_ms)
 {
-    (void)arg;
     last_tag = tag;
     tracer_note(&peer, "call(%.*s:%u) ", (int)view->variant.len,
                 (const char *)view->variant.data, timeout_ms);
@@ -63,48 +61,42 @@ static inline bool op_is_gone(const struct hti_origin *origin)
     return origin->tag < gone_below;
 }
 
-static inline void op_reply(void *arg,
+static inline void op_reply(void *,
                             const struct hti_origin *origin,
                             ht_err err,
                             const char *reason,
                             const void *data,
                             size_t len)
 {
-    (void)arg;
     tracer_note(&peer, "reply(%llu:%s:%s%.*s) ",
                 (unsigned long long)origin->tag, ht_errname(err), reason,
                 (int)len, len > 0 ? (const char *)data : "");
 }
 
-static inline uint64_t op_find_node(void *arg, const char *name)
+static inline uint64_t op_find_node(void *, const char *name)
 {
-    (void)arg;
     return strcmp(name, "peer@host") == 0 ? PEER : 0;
 }
 
-static inline ht_err op_node_state(void *arg, uint64_t handle)
+static inline ht_err op_node_state(void *, uint64_t handle)
 {
-    (void)arg;
     return handle == PEER ? state_err : HT_ENOCONN;
 }
 
 static inline ht_err
-op_node_instance(void *arg, uint64_t handle, uint8_t instance[16])
+op_node_instance(void *, uint64_t handle, uint8_t instance[16])
 {
-    (void)arg;
     memset(instance, 0xee, 16);
     return handle == PEER ? HT_OK : HT_EINVAL;
 }
 
-static inline uint64_t op_node_of_instance(void *arg,
-                                           const uint8_t instance[16])
+static inline uint64_t op_node_of_instance(void *, const uint8_t instance[16])
 {
-    (void)arg;
     return instance[0] == 0xee ? PEER : 0;
 }
 
 static inline ht_err
-op_signal(void *arg, uint64_t handle, const struct hti_signal *signal)
+op_signal(void *, uint64_t handle, const struct hti_signal *signal)
 {
     static const char *const names[] = {
         [HTI_SIGNAL_MONITOR] = "monitor", [HTI_SIGNAL_DEMONITOR] = "demonitor",
@@ -114,7 +106,6 @@ op_signal(void *arg, uint64_t handle, const struct hti_signal *signal)
     bool asks =
         signal->kind == HTI_SIGNAL_MONITOR || signal->kind == HTI_SIGNAL_LINK;
 
-    (void)arg;
     CHECK(handle == PEER);
     if (signal->kind == HTI_SIGNAL_MONITOR) {
         last_id = signal->id;
@@ -134,46 +125,36 @@ op_signal(void *arg, uint64_t handle, const struct hti_signal *signal)
     return asks ? ask_err : HT_OK;
 }
 
-static inline void op_advertise(void *arg, uint64_t pid, const char *name)
+static inline void op_advertise(void *, uint64_t, const char *name)
 {
-    (void)arg;
-    (void)pid;
     tracer_note(&peer, "advertise(%s) ", name);
 }
 
-static inline void op_withdraw(void *arg, uint64_t pid, bool grouped)
+static inline void op_withdraw(void *, uint64_t, bool)
 {
-    (void)arg;
-    (void)pid;
-    (void)grouped;
     tracer_note(&peer, "withdraw ");
 }
 
-static inline void op_named(void *arg, const struct hti_told_name *name)
+static inline void op_named(void *, const struct hti_told_name *name)
 {
-    (void)arg;
     tracer_note(&peer, name->pid != 0 ? "named(%s) " : "lost(%s) ", name->text);
 }
 
-static inline ht_err op_notify_writable(void *arg, uint64_t from, ht_ref ref)
+static inline ht_err op_notify_writable(void *, uint64_t, ht_ref ref)
 {
-    (void)from;
-    (void)arg;
     CHECK(ref.node == PEER);
     return ask_err;
 }
 
-static inline void op_full(void *arg, uint64_t handle, uint64_t pid)
+static inline void op_full(void *, uint64_t handle, uint64_t pid)
 {
-    (void)arg;
     CHECK(handle == PEER);
     tracer_note(&peer, "full(%s) ", pid == a.ref.pid ? "a" : "?");
 }
 
 static inline void
-op_writable(void *arg, uint64_t handle, uint64_t pid, uint64_t bytes)
+op_writable(void *, uint64_t handle, uint64_t pid, uint64_t bytes)
 {
-    (void)arg;
     CHECK(handle == PEER);
     CHECK(bytes == above);
     tracer_note(&peer, "writable(%s) ", pid == a.ref.pid ? "a" : "?");
@@ -199,9 +180,8 @@ static const struct hti_remote_ops ops = {
 
 static const ht_ref there = {.node = PEER, .pid = 7};
 
-static inline int setup(void **state)
+static inline int setup(void **)
 {
-    (void)state;
     node = host_new(&host);
     hti_rt_set_remote(node, &ops, NULL);
     a = b = peer = (struct tracer){.echo = false};
@@ -213,9 +193,8 @@ static inline int setup(void **state)
     return 0;
 }
 
-static inline int teardown(void **state)
+static inline int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }

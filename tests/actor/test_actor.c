@@ -7,16 +7,14 @@
 static struct host host;
 static ht_node *node;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     node = host_new(&host);
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -28,7 +26,7 @@ TEST(test_spawn_runs_init_at_once)
 
     CHECK(ref.node == HOST_HANDLE && ref.pid >= 1);
     CHECK(ht_is_alive(node, ref));
-    CHECK(!ht_is_alive(node, (ht_ref){0}));
+    CHECK(!ht_is_alive(node, (ht_ref){}));
     CHECK(!ht_is_alive(node, (ht_ref){.node = 99, .pid = ref.pid}));
     CHECK_OK(ht_cast(node, ref, "hello", "x", 1));
     host_run(&host);
@@ -37,9 +35,8 @@ TEST(test_spawn_runs_init_at_once)
 }
 
 /* The arguments repeat the variant. */
-static ht_err count_if_same(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count_if_same(ht_actor *self, const ht_msg *msg, ht_call)
 {
-    (void)call;
     assert_string_equal(ht_msg_variant(msg), ht_msg_args(msg).data);
     ++*(size_t *)ht_state(self);
     return HT_OK;
@@ -70,10 +67,8 @@ TEST(test_each_byte_of_a_variant_is_checked_and_arrives)
     assert_int_equal(handled, sizeof(variant) + 1);
 }
 
-static ht_err fill_a_batch(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err fill_a_batch(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     ++*(int *)ht_state(self);
     hti_sched_end_round();
     return HT_OK;
@@ -102,7 +97,7 @@ TEST(test_failed_init_leaves_nothing)
 {
     static struct tracer p = {.init_err = HT_EIO};
     struct hti_rt_stats stats;
-    ht_ref ref = {0};
+    ht_ref ref = {};
 
     CHECK_ERR(ht_spawn(node,
                        &(ht_actor_spec){.behavior = &tracer_behavior,
@@ -142,10 +137,8 @@ static ht_err check_state(ht_actor *self, void *arg)
     return ht_state(self) == arg ? HT_OK : HT_EFAILED;
 }
 
-static ht_err check_state_later(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err check_state_later(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     return *(int *)ht_state(self) == 7 ? HT_OK : HT_EFAILED;
 }
 
@@ -330,9 +323,8 @@ TEST(test_a_linked_child_that_fails_to_start_is_only_an_error)
     TRACER_CHECK(&nest.outer, "");
 }
 
-static void stop_self(ht_actor *self, void *arg)
+static void stop_self(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_stop(ht_actor_node(self), ht_self(self), NULL));
 }
 
@@ -350,9 +342,8 @@ TEST(test_an_actor_stops_itself)
 
 static struct tracer heir;
 
-static void last_words(ht_actor *self, struct tracer *tracer)
+static void last_words(ht_actor *self, struct tracer *)
 {
-    (void)tracer;
     (void)!ht_cast(ht_actor_node(self), heir.ref, "bye", NULL, 0);
 }
 
@@ -481,7 +472,7 @@ TEST(test_refs_travel_by_instance)
     CHECK_OK(hti_rt_ref_out(node, p.ref, instance));
     CHECK_OK(hti_rt_ref_in(node, instance, p.ref.pid, &ref));
     CHECK(ht_ref_equal(ref, p.ref));
-    CHECK_ERR(hti_rt_ref_out(node, (ht_ref){0}, instance), HT_EINVAL);
+    CHECK_ERR(hti_rt_ref_out(node, (ht_ref){}, instance), HT_EINVAL);
     CHECK_ERR(hti_rt_ref_in(node, other, 1, &ref), HT_EINVAL);
 }
 

@@ -21,21 +21,15 @@ static unsigned backlog; /* when the latest batch began */
  * which scheduler 1 serves the first. */
 static unsigned links;
 
-static ht_err receive(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err receive(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     received++;
     host.now_ns += receive_ns;
     return HT_OK;
 }
 
-static ht_err send_batch(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err send_batch(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     backlog = sent - received;
     for (unsigned i = 0; i < batch; i++) {
         if (links != 0) {
@@ -86,13 +80,12 @@ static void play(unsigned rounds, unsigned messages, uint64_t ns)
     }
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_behavior receiver = {.handle = receive};
     static const ht_behavior sender = {.handle = send_batch};
     struct hti_rt_config config = host_config(&host, "test@localhost");
 
-    (void)state;
     receive_ns = 0;
     links = 0;
     config.scheds = 2;
@@ -107,9 +100,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     settle();
     assert_int_equal(received, sent);
     for (size_t i = 0; i < 3; i++) {
@@ -249,10 +241,8 @@ enum { MANY = 300 };
 static ht_ref crowd[MANY];
 static unsigned order[MANY], ran;
 
-static ht_err note_turn(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err note_turn(ht_actor *, const ht_msg *msg, ht_call)
 {
-    (void)self;
-    (void)call;
     memcpy(&order[ran++], ht_msg_args(msg).data, sizeof order[0]);
     return HT_OK;
 }

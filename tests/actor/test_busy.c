@@ -28,9 +28,8 @@ static void look_after(uint64_t ns, uint64_t pid)
     busy.was_active = pid != 0;
 }
 
-static int reset(void **state)
+static int reset(void **)
 {
-    (void)state;
     memset(&busy, 0, sizeof(busy));
     return 0;
 }

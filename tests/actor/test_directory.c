@@ -172,26 +172,23 @@ TEST(test_local_only_and_unlisted_actors_are_never_told)
     check_log(told, "");
 }
 
-static void snap_actor(void *arg, uint64_t pid, const char *name)
+static void snap_actor(void *, uint64_t pid, const char *name)
 {
-    (void)arg;
     note(heard, "actor %lu '%s'\n", label(pid), name);
 }
 
-static void snap_name(void *arg, const struct hti_told_name *name)
+static void snap_name(void *, const struct hti_told_name *name)
 {
-    (void)arg;
     note(heard, "name %lu '%s'\n", label(name->pid), name->text);
 }
 
-static void snap_group(void *arg,
+static void snap_group(void *,
                        const char *scope,
                        const char *group,
                        const uint64_t *pids,
                        const char *const *names,
                        size_t count)
 {
-    (void)arg;
     note(heard, "group %s/%s", scope, group);
     for (size_t i = 0; i < count; i++) {
         note(heard, " %lu '%s'", label(pids[i]), names[i]);
@@ -199,9 +196,8 @@ static void snap_group(void *arg,
     note(heard, "\n");
 }
 
-static void snap_done(void *arg)
+static void snap_done(void *)
 {
-    (void)arg;
     note(heard, "done\n");
 }
 
@@ -365,16 +361,14 @@ TEST(test_names_of_a_node_are_bounded)
 #define CROWD_THREADS 3
 #define CROWD_ROUNDS  300
 
-static ht_err crowd_event(ht_actor *self, const ht_event *event)
+static ht_err crowd_event(ht_actor *, const ht_event *event)
 {
-    (void)self;
     CHECK(event->kind == HT_EVENT_GROUP && event->u.group.count == 1);
     return HT_OK;
 }
 
-static ht_err crowd_init(ht_actor *self, void *arg)
+static ht_err crowd_init(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_group_monitor(self, NULL, NULL);
 }
 

@@ -160,38 +160,32 @@ TEST_WITH(test_one_thread_has_a_scheduler, NULL, NULL)
 static struct host one;
 static struct tracer busy, other;
 
-static int one_setup(void **state)
+static int one_setup(void **)
 {
-    (void)state;
     busy = other = (struct tracer){.echo = true};
     (void)host_new(&one);
     return 0;
 }
 
-static int one_teardown(void **state)
+static int one_teardown(void **)
 {
-    (void)state;
     CHECK(hti_flights_pending(one.node) == 0);
     host_free(&one);
     return 0;
 }
 
-static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_ready(ht_actor *, int, int, void *arg)
 {
-    (void)self;
-    (void)fd;
-    (void)events;
     tracer_note(arg, "ready ");
     return HT_OK;
 }
 
 /* For 50 ms, while another thread has the scheduler. */
-static void compute(ht_actor *self, void *arg)
+static void compute(ht_actor *self, void *)
 {
     static char early[] = "early", late[] = "late", never[] = "never";
     ht_timer_id timer;
 
-    (void)arg;
     CHECK_OK(ht_timer_start(self, 20, 0, early, &timer));
     CHECK_OK(ht_cast(one.node, other.ref, "hello", NULL, 0));
     hti_sched_lose(one.node);
@@ -226,11 +220,10 @@ TEST(test_other_actors_continue_during_a_long_callback)
 }
 
 /* The loop sees the descriptor again before the first callback has read it. */
-static ht_err read_late(ht_actor *self, int fd, int events, void *arg)
+static ht_err read_late(ht_actor *, int fd, int events, void *arg)
 {
     unsigned *calls = arg;
 
-    (void)self;
     if (++*calls == 1) {
         hti_sched_lose(one.node);
         host_ready(&one, fd, events);
@@ -256,10 +249,8 @@ TEST(test_what_was_read_is_not_reported)
     CHECK(host_watched(&one, 7) == HT_READ);
 }
 
-static void end_slowly(ht_actor *self, struct tracer *tracer)
+static void end_slowly(ht_actor *, struct tracer *)
 {
-    (void)self;
-    (void)tracer;
     hti_sched_lose(one.node);
     host_run(&one);
 }
@@ -284,10 +275,8 @@ TEST(test_an_end_that_takes_long)
 }
 
 /* Actors that were spawned for a scheduler may share data. */
-static void compute_alone(ht_actor *self, void *arg)
+static void compute_alone(ht_actor *, void *)
 {
-    (void)self;
-    (void)arg;
     hti_sched_lose(one.node);
     CHECK_OK(ht_cast(one.node, other.ref, "hello", NULL, 0));
     host_run(&one);
@@ -310,22 +299,16 @@ TEST(test_settled_actors_wait_for_each_other)
 static sem_t inside, go_on;
 static char told[256];
 
-static void
-on_log(ht_log_level level, const char *id, const char *text, void *arg)
+static void on_log(ht_log_level, const char *id, const char *text, void *)
 {
-    (void)level;
-    (void)arg;
     if (strcmp(id, "HT-ACTOR-SLOW") == 0) {
         snprintf(told, sizeof(told), "%s", text);
         *strstr(told, " thread=") = '\0';
     }
 }
 
-static ht_err query(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err query(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     sem_post(&inside);
     while (sem_wait(&go_on) != 0) {
     }
@@ -416,34 +399,26 @@ static sem_t has_lost, may_start, has_started;
 
 static unsigned timeouts;
 
-static void count_timeout(ht_actor *self, const ht_reply *reply, void *arg)
+static void count_timeout(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self;
-    (void)arg;
     timeouts += reply->err == HT_ETIMEDOUT;
 }
 
-static ht_err keep_call(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err keep_call(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
-static ht_err count_late_timer(ht_actor *self, const ht_event *event)
+static ht_err count_late_timer(ht_actor *, const ht_event *event)
 {
-    (void)self;
     timeouts += event->kind == HT_EVENT_TIMER;
     return HT_OK;
 }
 
-static ht_err start_timer_late(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err start_timer_late(ht_actor *self, const ht_msg *, ht_call)
 {
     ht_timer_id timer;
 
-    (void)msg;
-    (void)call;
     sem_post(&has_lost);
     while (sem_wait(&may_start) != 0) {
     }
@@ -536,9 +511,8 @@ TEST_WITH(test_a_slow_handler_is_named, NULL, NULL)
 static atomic_ulong timers, fired, calls, answered, casts, got, handled;
 static ht_ref peers[4];
 
-static ht_err peer_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err peer_handle(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     if (call.id != 0) {
         return ht_reply_ok(self, call, "x", 1);
     }
@@ -548,27 +522,23 @@ static ht_err peer_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior peer_behavior = {.handle = peer_handle};
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self;
-    (void)arg;
     CHECK_OK(reply->err);
     atomic_fetch_add(&answered, 1);
 }
 
-static ht_err count_timer(ht_actor *self, const ht_event *event)
+static ht_err count_timer(ht_actor *, const ht_event *event)
 {
-    (void)self;
     CHECK(event->kind == HT_EVENT_TIMER);
     atomic_fetch_add(&fired, 1);
     return HT_OK;
 }
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
     ht_timer_id timer;
 
-    (void)arg;
     sched_yield();
     return ht_timer_start(self, 1000, 0, NULL, &timer);
 }
@@ -578,12 +548,10 @@ static void idle_for(unsigned us)
     (void)nanosleep(&(struct timespec){.tv_nsec = us * 1000L}, NULL);
 }
 
-static ht_err greedy_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err greedy_handle(ht_actor *self, const ht_msg *, ht_call)
 {
     static const ht_behavior child = {.init = child_init};
 
-    (void)msg;
-    (void)call;
     for (unsigned i = 0; i < 8; i++) {
         ht_timer_id timer;
         ht_ref ref;
@@ -633,9 +601,8 @@ TEST_WITH(test_nothing_is_lost_with_a_scheduler, setup, teardown)
     CHECK(stats.taken > 0);
 }
 
-static int setup_without_barrier(void **state)
+static int setup_without_barrier(void **)
 {
-    (void)state;
     node = host_threads_start(&host, SCHEDS, false);
     return 0;
 }

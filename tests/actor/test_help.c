@@ -12,11 +12,8 @@ static ht_ref actors[ACTORS];
 static uint64_t callback_ns;
 static unsigned handled, handled_before_wake;
 
-static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err work(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     host.now_ns += callback_ns;
     handled++;
     handled_before_wake += host.wakes == 0;

@@ -10,9 +10,8 @@ static ht_node *node;
 static struct tracer actor, caller;
 static bool ready;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     node = host_new(&host);
     actor = caller = (struct tracer){.echo = true};
     ready = false;
@@ -20,9 +19,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     CHECK(hti_flights_pending(node) == 0 && hti_rt_is_idle(node));
     host_free(&host);
     return 0;
@@ -36,16 +34,13 @@ static void spawn(const ht_behavior *behavior, ht_actor_spec spec)
     host_run(&host);
 }
 
-static void function(ht_actor *self, void *arg)
+static void function(ht_actor *, void *)
 {
-    (void)self;
-    (void)arg;
     tracer_note(&actor, "fn ");
 }
 
-static void sleeps(ht_actor *self, void *arg)
+static void sleeps(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_sleep(self, 10));
 }
 
@@ -96,9 +91,8 @@ TEST(test_the_oldest_message_is_dropped)
     CHECK(ht_node_dropped(node) == 3);
 }
 
-static void monitor_drops(ht_actor *self, void *arg)
+static void monitor_drops(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_monitor_drops(self));
 }
 
@@ -213,7 +207,7 @@ static const ht_behavior batching = {.handle_batch = on_batch, .batch_max = 3};
 
 TEST(test_a_batch_keeps_the_order_and_its_limit)
 {
-    spawn(&batching, (ht_actor_spec){0});
+    spawn(&batching, (ht_actor_spec){});
     send_all("a ?b ! c d ?e f");
     TRACER_CHECK(&actor, "a+b fn c+d+e f ");
     TRACER_CHECK(&caller, "reply(HT_OK:b) reply(HT_OK:e) ");
@@ -221,7 +215,7 @@ TEST(test_a_batch_keeps_the_order_and_its_limit)
 
 TEST(test_the_result_of_a_batch_applies_to_each_message)
 {
-    spawn(&batching, (ht_actor_spec){0});
+    spawn(&batching, (ht_actor_spec){});
     actor.ret = HT_EARGS;
     send_all("a ?b c");
     TRACER_CHECK(&caller, "reply(HT_EARGS:) ");
@@ -262,7 +256,7 @@ static const ht_behavior stashing = {.handle = on_message};
 
 TEST(test_what_was_stashed_comes_first)
 {
-    spawn(&stashing, (ht_actor_spec){0});
+    spawn(&stashing, (ht_actor_spec){});
     send_all("a ?b shut ?c open d");
     TRACER_CHECK(&actor, "a() ?b() shut() ");
     TRACER_CHECK(&caller, "reply(HT_OK:) ");
@@ -281,22 +275,20 @@ TEST(test_the_stash_has_a_limit_and_forgets_late_calls)
     TRACER_CHECK(&actor, "full b() e() ");
 }
 
-static void calls_for_ever(ht_actor *self, void *arg)
+static void calls_for_ever(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_call_async(self, actor.ref, "a", NULL, 0, HT_INFINITE,
                            tracer_on_reply, &caller, &caller.call));
 }
 
-static void cancels(ht_actor *self, void *arg)
+static void cancels(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_call_cancel(self, caller.call));
 }
 
 TEST(test_a_cancelled_call_does_not_come_back)
 {
-    spawn(&stashing, (ht_actor_spec){0});
+    spawn(&stashing, (ht_actor_spec){});
     tracer_do(node, &caller, calls_for_ever, NULL);
     send_all("b");
     tracer_do(node, &caller, cancels, NULL);
@@ -306,7 +298,7 @@ TEST(test_a_cancelled_call_does_not_come_back)
 
 TEST(test_the_stash_ends_with_its_actor)
 {
-    spawn(&stashing, (ht_actor_spec){0});
+    spawn(&stashing, (ht_actor_spec){});
     send_all("a ?b");
     CHECK_OK(ht_drain(node, actor.ref));
     host_run(&host);
@@ -314,12 +306,11 @@ TEST(test_the_stash_ends_with_its_actor)
 }
 
 /* Takes "answer" before the messages that came earlier. */
-static ht_err selects(ht_actor *self, void *arg)
+static ht_err selects(ht_actor *self, void *)
 {
     const ht_msg *msg;
     ht_call call;
 
-    (void)arg;
     while (ht_receive(self, HT_INFINITE, &msg, &call) == HT_OK) {
         if (ready || strcmp(ht_msg_variant(msg), "answer") == 0) {
             ready = true;

@@ -7,17 +7,15 @@
 static atomic_ulong started, ended, spawners_done;
 static ht_ref supervisor;
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
-    (void)arg;
     started++;
     return ht_spawn_args(self).len > 0 ? ht_stop(node, ht_self(self), "done")
                                        : HT_OK;
 }
 
-static void child_end(ht_actor *self, const ht_exit *why)
+static void child_end(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     ended++;
 }
 
@@ -34,7 +32,7 @@ static void offer(uint32_t limit, uint32_t scheduler)
     CHECK_OK(ht_kind_add(node, &kind));
 }
 
-static ht_err spawn_and_watch(ht_actor *self, void *arg)
+static ht_err spawn_and_watch(ht_actor *self, void *)
 {
     const ht_remote_spec brief = {.kind = "child",
                                   .args = "brief",
@@ -42,7 +40,6 @@ static ht_err spawn_and_watch(ht_actor *self, void *arg)
                                   .timeout_ms = HT_INFINITE,
                                   .monitor = true};
 
-    (void)arg;
     for (unsigned i = 0; i < ROUNDS; i++) {
         ht_received got;
         ht_ref child;
@@ -104,7 +101,7 @@ TEST(test_a_child_that_is_removed_while_it_starts_ends)
     ht_ref last;
 
     offer(0, 0);
-    CHECK_OK(ht_supervisor_start(node, &(ht_supervisor_spec){0}, &supervisor));
+    CHECK_OK(ht_supervisor_start(node, &(ht_supervisor_spec){}, &supervisor));
     run_threads(add_and_remove, ids, sizeof(ids[0]));
     /* The kind has handled all earlier spawns when it answers this one. */
     CHECK_OK(ht_spawn_on_wait(node, &(ht_remote_spec){.kind = "child"}, &last));

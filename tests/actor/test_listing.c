@@ -19,9 +19,8 @@ static void note_group(const char *scope,
                        const char *group,
                        const ht_ref *refs,
                        size_t count,
-                       void *arg)
+                       void *)
 {
-    (void)arg;
     note(heard, "%s/%s", scope, group);
     for (size_t i = 0; i < count; i++) {
         note(heard, " %lu", label(refs[i].pid));
@@ -69,7 +68,7 @@ static bool count_and_remove(const char *node_name, const char *name, void *arg)
 
 TEST(test_a_scan_finds_each_name_that_stays_once)
 {
-    unsigned counts[NAMES] = {0};
+    unsigned counts[NAMES] = {};
 
     for (uint64_t i = 0; i < NAMES; i++) {
         set_name(i, true);
@@ -82,9 +81,8 @@ TEST(test_a_scan_finds_each_name_that_stays_once)
 }
 
 /* Each name goes, with the one at which the scan will go on. */
-static bool remove_all(const char *node_name, const char *name, void *calls)
+static bool remove_all(const char *, const char *name, void *calls)
 {
-    (void)node_name;
     (void)name;
     for (uint64_t i = 0; *(unsigned *)calls == 0 && i < NAMES; i++) {
         set_name(i, false);

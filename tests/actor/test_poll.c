@@ -16,24 +16,21 @@ static struct host host;
 static ht_node *node;
 static unsigned jobs, repeats;
 
-static ht_err on_timer(ht_actor *self, const ht_event *event)
+static ht_err on_timer(ht_actor *, const ht_event *)
 {
-    (void)self, (void)event;
     host.now_ns += JOB_NS;
     jobs++;
     return HT_OK;
 }
 
-static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err work(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     return on_timer(self, NULL);
 }
 
 /* It yields for ever if it may wait, and otherwise casts to itself. */
-static ht_err repeat(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err repeat(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     do {
         host.now_ns += JOB_NS;
         repeats++;
@@ -84,17 +81,15 @@ static void check_poll(unsigned want)
     CHECK(repeats >= 2);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     jobs = repeats = 0;
     node = host_new(&host);
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -120,9 +115,8 @@ TEST(test_a_message_behind_an_endless_callback_is_no_backlog)
     check_poll(0);
 }
 
-static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err pass_on(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     host.now_ns += 2 * HTI_SLICE_NS;
     CHECK_OK(ht_cast(node, *(ht_ref *)ht_state(self), "Job", NULL, 0));
     return HT_OK;
@@ -230,7 +224,7 @@ TEST(test_messages_before_and_in_a_pool)
 static void start_timers(ht_actor *self, void *arg)
 {
     for (unsigned i = 0; i < JOBS; i++) {
-        CHECK_OK(ht_timer_start(self, 1, 0, arg, &(ht_timer_id){0}));
+        CHECK_OK(ht_timer_start(self, 1, 0, arg, &(ht_timer_id){}));
     }
 }
 

@@ -93,12 +93,11 @@ struct request {
     struct door *asked;
 };
 
-static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct request request;
     ht_err err = HT_OK;
 
-    (void)call;
     memcpy(&request, ht_msg_args(msg).data, sizeof request);
     for (size_t i = 0; err == HT_OK && i < request.count; i++) {
         err = ht_block(self, do_work, on_done, on_drop, &request.work[i]);
@@ -250,9 +249,8 @@ TEST(test_inline_work_runs_at_once_and_done_as_a_turn)
     host_free(&host);
 }
 
-static ht_err refuse_nothing(ht_actor *self, void *arg)
+static ht_err refuse_nothing(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_ERR(ht_block(self, NULL, on_done, NULL, NULL), HT_EINVAL);
     CHECK_ERR(ht_block(self, do_work, NULL, NULL, NULL), HT_EINVAL);
     hti_alloc_fail_after(1);

@@ -67,10 +67,8 @@ TEST(test_replies_race_with_timeouts)
 static _Atomic uint64_t victims[VICTIMS]; /* pids */
 static atomic_ulong asked, answered, downs, watched, ended_, begun;
 
-static ht_err victim_init(ht_actor *self, void *arg)
+static ht_err victim_init(ht_actor *, void *)
 {
-    (void)arg;
-    (void)self;
     atomic_fetch_add(&begun, 1);
     return HT_OK;
 }
@@ -85,10 +83,8 @@ static ht_err victim_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return variant[0] == 'f' ? HT_EIO : HT_OK; /* 'h' holds */
 }
 
-static void victim_terminate(ht_actor *self, const ht_exit *why)
+static void victim_terminate(ht_actor *, const ht_exit *)
 {
-    (void)self;
-    (void)why;
     atomic_fetch_add(&ended_, 1);
 }
 
@@ -102,10 +98,8 @@ static ht_ref victim(unsigned i)
                     .pid = atomic_load(&victims[i % VICTIMS])};
 }
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self;
-    (void)arg;
     CHECK(reply->err == HT_OK || reply->err == HT_ENOPROC ||
           reply->err == HT_EFAILED || reply->err == HT_ETIMEDOUT);
     atomic_fetch_add(&answered, 1);
@@ -173,12 +167,10 @@ static void ask_one(ht_actor *self, struct asker *a)
     }
 }
 
-static ht_err asker_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err asker_handle(ht_actor *self, const ht_msg *, ht_call)
 {
     struct asker *a = ht_state(self);
 
-    (void)msg;
-    (void)call;
     if (a->left == 0) {
         atomic_fetch_add(a->done, 1);
         return HT_OK;
@@ -188,9 +180,8 @@ static ht_err asker_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_cast(node, ht_self(self), "go", NULL, 0);
 }
 
-static ht_err asker_event(ht_actor *self, const ht_event *event)
+static ht_err asker_event(ht_actor *, const ht_event *event)
 {
-    (void)self;
     if (event->kind == HT_EVENT_DOWN) {
         atomic_fetch_add(&downs, 1);
     }
@@ -280,16 +271,9 @@ TEST(test_ends_race_with_everything)
 static _Atomic uint64_t tags[1024];
 static atomic_ulong tag_next;
 
-static ht_err peer_call(void *arg,
-                        uint64_t handle,
-                        const struct hti_view *view,
-                        uint64_t tag,
-                        uint32_t timeout_ms)
+static ht_err
+peer_call(void *, uint64_t, const struct hti_view *, uint64_t tag, uint32_t)
 {
-    (void)arg;
-    (void)handle;
-    (void)view;
-    (void)timeout_ms;
     if (tag % 16 == 3) {
         return HT_EBUSY;
     }
@@ -297,40 +281,30 @@ static ht_err peer_call(void *arg,
     return HT_OK;
 }
 
-static ht_err
-peer_signal(void *arg, uint64_t handle, const struct hti_signal *signal)
+static ht_err peer_signal(void *, uint64_t, const struct hti_signal *)
 {
-    (void)arg;
-    (void)handle;
-    (void)signal;
     return HT_OK;
 }
 
-static ht_err peer_state(void *arg, uint64_t handle)
+static ht_err peer_state(void *, uint64_t)
 {
-    (void)arg;
-    (void)handle;
     return HT_OK;
 }
 
 static const struct hti_remote_ops peer_ops = {
     .call = peer_call, .signal = peer_signal, .node_state = peer_state};
 
-static void on_peer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_peer(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self;
-    (void)arg;
     CHECK(reply->err == HT_OK || reply->err == HT_ETIMEDOUT ||
           reply->err == HT_ENODEDOWN);
     atomic_fetch_add(&answered, 1);
 }
 
-static ht_err to_peer_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err to_peer_handle(ht_actor *self, const ht_msg *, ht_call)
 {
     struct asker *a = ht_state(self);
 
-    (void)msg;
-    (void)call;
     if (a->left-- == 0) {
         atomic_fetch_add(a->done, 1);
         return HT_OK;
@@ -356,7 +330,7 @@ static void *answer_peer(void *arg)
         if (r % 512 == 0) {
             hti_flights_fail(node, PEER, HT_ENODEDOWN);
         } else {
-            (void)hti_rt_complete_call(node, tag, PEER, 7, HT_OK, (ht_bytes){0},
+            (void)hti_rt_complete_call(node, tag, PEER, 7, HT_OK, (ht_bytes){},
                                        (ht_bytes){"data", 4}, NULL);
         }
     }

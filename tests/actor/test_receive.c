@@ -13,9 +13,8 @@ static struct host host;
 static ht_node *node;
 static struct tracer waiter, other;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     node = host_new(&host);
     waiter = other = (struct tracer){.echo = true};
     tracer_spawn(node, &waiter,
@@ -26,9 +25,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -45,12 +43,11 @@ static void cast(const char *variant)
 }
 
 /* What it has received stands in brackets, unlike what a callback has got. */
-static void receive_all(ht_actor *self, void *arg)
+static void receive_all(ht_actor *self, void *)
 {
     ht_received got;
     ht_err err;
 
-    (void)arg;
     while ((err = ht_receive_any(self, 100, &got)) == HT_OK) {
         CHECK(got.msg == NULL || got.event == NULL);
         tracer_note(&waiter, "[");
@@ -64,23 +61,20 @@ static void receive_all(ht_actor *self, void *arg)
     tracer_note(&waiter, "%s ", ht_errname(err));
 }
 
-static void watch_other(ht_actor *self, void *arg)
+static void watch_other(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_monitor(self, other.ref, &waiter.monitor));
     CHECK_OK(ht_timer_start(self, 10, 0, (void *)"t", &waiter.timer));
     CHECK_OK(ht_group_monitor(self, NULL, "g"));
 }
 
-static void link_to_other(ht_actor *self, void *arg)
+static void link_to_other(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_link(self, other.ref));
 }
 
-static void call_waiter(ht_actor *self, void *arg)
+static void call_waiter(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_call_async(self, waiter.ref, "c", "x", 1, 50, tracer_on_reply,
                            &other, NULL));
 }
@@ -103,13 +97,12 @@ TEST(test_messages_and_events_come_in_their_order)
 }
 
 /* The event outlives a wait, and what ht_receive() has passed comes first. */
-static void receive_a_message_first(ht_actor *self, void *arg)
+static void receive_a_message_first(ht_actor *self, void *)
 {
     const ht_msg *msg;
     ht_received got;
     ht_call call;
 
-    (void)arg;
     CHECK_OK(ht_receive(self, 100, &msg, &call));
     CHECK_OK(ht_receive_any(self, 0, &got));
     CHECK_OK(ht_sleep(self, 1));
@@ -185,9 +178,8 @@ TEST(test_callbacks_run_in_their_place)
     TRACER_CHECK(&waiter, "reply(HT_OK:r) [] [a() ] f [] [b() ] ");
 }
 
-static ht_err fail_when_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err fail_when_ready(ht_actor *, int, int, void *)
 {
-    (void)self, (void)fd, (void)events, (void)arg;
     return HT_EARGS;
 }
 
@@ -227,11 +219,10 @@ TEST(test_a_drain_takes_what_is_left)
                           "HT_ECANCELLED end(drained:drained) ");
 }
 
-static void try_to_receive(ht_actor *self, void *arg)
+static void try_to_receive(ht_actor *self, void *)
 {
     ht_received got;
 
-    (void)arg;
     other.err = ht_receive_any(self, 0, &got);
 }
 

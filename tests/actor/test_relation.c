@@ -8,9 +8,8 @@ static struct host host;
 static ht_node *node;
 static struct tracer a, b;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     node = host_new(&host);
     a = b = (struct tracer){.echo = false};
     tracer_spawn(node, &a, NULL);
@@ -18,9 +17,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -32,11 +30,10 @@ static void monitor(ht_actor *self, void *arg)
     p->err = ht_monitor(self, *(const ht_ref *)arg, &p->monitor);
 }
 
-static void demonitor(ht_actor *self, void *arg)
+static void demonitor(ht_actor *self, void *)
 {
     struct tracer *p = ht_state(self);
 
-    (void)arg;
     p->err = ht_demonitor(self, p->monitor);
 }
 
@@ -52,9 +49,8 @@ static void unlink_from(ht_actor *self, void *arg)
         ht_unlink(self, *(const ht_ref *)arg);
 }
 
-static void trap(ht_actor *self, void *arg)
+static void trap(ht_actor *self, void *)
 {
-    (void)arg;
     ht_trap_exit(self, true);
 }
 
@@ -79,12 +75,10 @@ TEST(test_a_monitor_tells_once)
 #define MANY 3000
 
 /* More than the tables begin with; every other one is cancelled. */
-static ht_err monitor_many(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err monitor_many(ht_actor *self, const ht_msg *, ht_call)
 {
     static ht_monitor_id monitors[MANY];
 
-    (void)msg;
-    (void)call;
     for (unsigned i = 0; i < MANY; i++) {
         CHECK_OK(ht_monitor(self, b.ref, &monitors[i]));
     }
@@ -136,9 +130,8 @@ TEST(test_a_demonitored_end_is_not_told)
     TRACER_CHECK(&a, "");
 }
 
-static void kill_b_then_demonitor(ht_actor *self, void *arg)
+static void kill_b_then_demonitor(ht_actor *self, void *)
 {
-    (void)arg;
     demonitor(self, NULL);
 }
 
@@ -156,7 +149,7 @@ TEST(test_demonitor_with_the_down_on_its_way)
 
 TEST(test_a_monitor_of_a_dead_actor_fires_immediately)
 {
-    ht_ref none = {0};
+    ht_ref none = {};
 
     CHECK_OK(ht_kill(node, b.ref));
     host_run(&host);

@@ -27,9 +27,8 @@ TEST(test_casts_go_out)
                         "stop(7:drained) ");
 }
 
-static void call(ht_actor *self, void *arg)
+static void call(ht_actor *self, void *)
 {
-    (void)arg;
     a.err = ht_call_async(self, there, "q", NULL, 0, 100, tracer_on_reply, &a,
                           &a.call);
 }
@@ -66,7 +65,7 @@ TEST(test_a_call_is_answered_by_whom_it_asked_only)
     CHECK(hti_flights_pending(node) == 0);
     for (uint64_t tag = 0; tag < 70; tag++) {
         CHECK(!hti_rt_complete_call(node, tag << 56 | tag << 17 | tag, PEER, 7,
-                                    HT_OK, (ht_bytes){0}, (ht_bytes){0}, NULL));
+                                    HT_OK, (ht_bytes){}, (ht_bytes){}, NULL));
     }
 }
 
@@ -105,9 +104,8 @@ TEST(test_a_timeout_tells_the_peer)
     CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
-static void cancel(ht_actor *self, void *arg)
+static void cancel(ht_actor *self, void *)
 {
-    (void)arg;
     a.err = ht_call_cancel(self, a.call);
 }
 
@@ -177,7 +175,7 @@ TEST(test_a_large_answer_is_kept_not_copied)
 
     memset(buf->data, 'x', 10000);
     a_calls();
-    CHECK(hti_rt_complete_call(node, last_tag, PEER, 7, HT_OK, (ht_bytes){0},
+    CHECK(hti_rt_complete_call(node, last_tag, PEER, 7, HT_OK, (ht_bytes){},
                                (ht_bytes){buf->data, 10000}, buf));
     CHECK(atomic_load(&buf->refs) == 2);
     host_run(&host);
@@ -196,25 +194,25 @@ TEST(test_incoming_casts_reach_only_permitted_actors)
     host_run(&host);
     TRACER_CHECK(&a, "v(x) ");
     CHECK(a.from.node == PEER && a.from.pid == 9);
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &ractor, &view),
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &ractor, &view),
               HT_EDENIED);
     CHECK_OK(ht_register(node, "a", a.ref));
     TRACER_CHECK(&peer, "advertise(a) named(a) ");
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &ractor, &view));
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &ractor, &view));
 
     view.to = 12345678;
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view),
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view),
               HT_ENOPROC);
     view.to_name = (ht_bytes){"a", 1};
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view));
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view));
     view.to_name = (ht_bytes){"nobody", 6};
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view),
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view),
               HT_ENOPROC);
     host_run(&host);
 
     tracer_spawn(node, &hidden, &(ht_actor_spec){.local_only = true});
     view = view_to(hidden.ref.pid, "v");
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view),
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view),
               HT_EDENIED);
     CHECK_OK(ht_spawn(node,
                       &(ht_actor_spec){.behavior = &tracer_behavior,
@@ -224,8 +222,8 @@ TEST(test_incoming_casts_reach_only_permitted_actors)
                       &secret.ref));
     TRACER_CHECK(&peer, "");
     view = view_to(secret.ref.pid, "v");
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view));
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &ractor, &view),
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view));
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &ractor, &view),
               HT_EDENIED);
 }
 
@@ -238,10 +236,10 @@ TEST(test_a_large_message_is_kept_not_copied)
                             .owner = buf};
 
     memset(buf->data, 'x', 10000);
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view));
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view));
     CHECK(atomic_load(&buf->refs) == 1);
     view.args.len = 4097;
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view));
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view));
     CHECK(atomic_load(&buf->refs) == 2);
     host_run(&host);
     CHECK(atomic_load(&buf->refs) == 1);
@@ -323,15 +321,13 @@ TEST(test_calls_from_peers_end_with_the_actor)
     TRACER_CHECK(&peer, "reply(4:HT_EFAILED:input or output failed) ");
 }
 
-static void on_change(ht_actor *self, ht_call asked, ht_err state, void *arg)
+static void on_change(ht_actor *, ht_call, ht_err state, void *)
 {
-    (void)self, (void)asked, (void)arg;
     tracer_note(&a, "%s ", ht_errname(state));
 }
 
-static void watch_calls(ht_actor *self, void *arg)
+static void watch_calls(ht_actor *self, void *)
 {
-    (void)arg;
     for (unsigned i = 0; i < a.calls_count; i++) {
         CHECK_OK(ht_call_watch(self, a.calls[i], on_change, NULL, NULL));
     }
@@ -383,9 +379,8 @@ TEST(test_a_full_table_grows_unless_half_of_it_is_gone)
     CHECK(callee->answers_open == 32 && callee->answers_cap == 32);
 }
 
-static ht_err keep_open(ht_actor *self, const ht_msg *msg, ht_call asked)
+static ht_err keep_open(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)asked;
     return HT_OK;
 }
 

@@ -7,15 +7,14 @@ TEST(test_a_full_mailbox_is_an_overload)
     struct hti_view view = view_to(a.ref.pid, "");
 
     for (int i = 0; i < 4096; i++) {
-        CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view));
+        CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view));
     }
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view),
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view),
               HT_EOVERLOAD);
 }
 
-static void ask_writable(ht_actor *self, void *arg)
+static void ask_writable(ht_actor *self, void *)
 {
-    (void)arg;
     a.err = ht_notify_writable(self, there);
 }
 
@@ -67,7 +66,7 @@ static void cast_above(unsigned count)
         .variant = {"x", 1}, .node = PEER, .to = a.ref.pid, .above = &above};
 
     for (unsigned i = 0; i < count; i++) {
-        CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &member, &view));
+        CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &member, &view));
     }
 }
 

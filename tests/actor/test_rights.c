@@ -119,11 +119,8 @@ static void new_rules(void)
     }
 }
 
-static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_message(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
@@ -212,7 +209,7 @@ static void check_signals(const struct known *a, size_t who)
     hti_unlock(&node->directory->lock);
     CHECK(knows == any);
     CHECK(hti_rights_may_send(node, r, pid, hti_actor_flags(node, pid),
-                              (ht_bytes){0}) == any);
+                              (ht_bytes){}) == any);
     if (closing[who]) {
         CHECK(!hti_rights_may_stop(node, r, pid));
     } else if (hti_policy_has_rules_for(policy, &people[who])) {
@@ -229,8 +226,7 @@ static void check_all(uint64_t seed)
         const char *method = methods[n / ACTORS / PEOPLE];
         const struct hti_view view = {.variant = {method, strlen(method)},
                                       .to = a->ref.pid};
-        ht_err err =
-            hti_rt_deliver_cast(node, (ht_ref){0}, &rights[who], &view);
+        ht_err err = hti_rt_deliver_cast(node, (ht_ref){}, &rights[who], &view);
 
         check_signals(a, who);
         if ((err != HT_OK && err != HT_EDENIED) ||
@@ -327,7 +323,7 @@ static ht_err cast_to(size_t who, const char *name, const char *method)
     const struct hti_view view = {.variant = {method, strlen(method)},
                                   .to_name = {name, strlen(name)}};
 
-    return hti_rt_deliver_cast(node, (ht_ref){0}, &rights[who], &view);
+    return hti_rt_deliver_cast(node, (ht_ref){}, &rights[who], &view);
 }
 
 TEST(test_rights_are_asked_for_the_name_of_an_entity)
@@ -354,9 +350,8 @@ TEST(test_rights_are_asked_for_the_name_of_an_entity)
     host_free(&host);
 }
 
-static bool was_shown(const struct hti_rights *to, uint64_t pid)
+static bool was_shown(const struct hti_rights *, uint64_t)
 {
-    (void)to, (void)pid;
     return true;
 }
 
@@ -383,15 +378,15 @@ TEST(test_method_rules_of_a_role_do_not_affect_other_senders)
                       &(struct hti_principal){HTI_ERLANG, .name = "erlang"});
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &behavior, .unlisted = true}, &ref));
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &erlang,
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &erlang,
                                  &(struct hti_view){.to = ref.pid}));
     CHECK_OK(ht_register(node, "x", ref));
     CHECK_OK(cast_to(EDGE, "x", "Put"));
     CHECK_ERR(cast_to(RACTOR, "x", "Get"), HT_EDENIED);
-    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &erlang,
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){}, &erlang,
                                  &(struct hti_view){.to = ref.pid}));
     erlang.was_shown = NULL;
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &erlang,
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &erlang,
                                   &(struct hti_view){.to = ref.pid}),
               HT_EDENIED);
     host_free(&host);
@@ -420,7 +415,7 @@ static bool has_rules(const struct hti_rights *peer)
  * that rule shows whether patterns are tried. */
 TEST(test_no_pattern_is_tried_for_a_peer_that_stays)
 {
-    struct hti_rights peer = {0};
+    struct hti_rights peer = {};
 
     node = host_new(&host);
     set_rule((struct hti_rule){.peer = "a@*", .target = "admin"});
@@ -441,7 +436,7 @@ TEST(test_no_pattern_is_tried_for_a_peer_that_stays)
 TEST(test_a_link_that_new_rules_close_may_do_nothing)
 {
     static const ht_behavior behavior = {.handle = on_message};
-    struct hti_rights closed = {.was_shown = was_shown}, stays = {0};
+    struct hti_rights closed = {.was_shown = was_shown}, stays = {};
     ht_ref listed, unlisted;
 
     node = host_new(&host);
@@ -462,7 +457,7 @@ TEST(test_a_link_that_new_rules_close_may_do_nothing)
     CHECK(!hti_rights_may_stop(node, &closed, unlisted.pid));
     CHECK(!hti_rights_may_stop(node, &closed, listed.pid));
     CHECK(!hti_rt_may_join(node, &closed, NULL, "room"));
-    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &closed,
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){}, &closed,
                                   &(struct hti_view){.to = unlisted.pid}),
               HT_EDENIED);
     CHECK(!hti_rights_may_stop(node, &stays, unlisted.pid));

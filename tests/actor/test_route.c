@@ -23,7 +23,7 @@ static void set(const char *group, unsigned peer, uint64_t pid, bool in)
 
 static ht_ref choose(const char *group, ht_route route)
 {
-    ht_ref ref = {0};
+    ht_ref ref = {};
 
     (void)!ht_group_route(host.node, NULL, group, &route, &ref);
     return ref;
@@ -59,9 +59,9 @@ static void check_newcomer(void)
 
 TEST(test_only_the_keys_of_the_member_move)
 {
-    static const ht_behavior behavior = {0};
+    static const ht_behavior behavior = {};
     ht_node *node = host_new(&host);
-    ht_ref refs[PIDS], before[KEYS] = {0};
+    ht_ref refs[PIDS], before[KEYS] = {};
 
     for (unsigned i = 0; i < PIDS; i++) {
         CHECK_OK(
@@ -91,7 +91,7 @@ TEST(test_only_the_keys_of_the_member_move)
 TEST(test_members_get_even_shares_on_uneven_nodes)
 {
     enum { EACH = 500 };
-    unsigned share[PIDS + 1] = {0};
+    unsigned share[PIDS + 1] = {};
     double squares = 0;
     uint64_t sum = 0;
 
@@ -188,7 +188,7 @@ TEST(test_the_index_of_nodes_follows_every_change)
 TEST(test_many_nodes_get_even_shares)
 {
     enum { EACH = 2000 };
-    unsigned share[NODES + 1] = {0};
+    unsigned share[NODES + 1] = {};
 
     host_new(&host);
     memset(far, 0, sizeof far);
@@ -219,7 +219,7 @@ static void check_turns(const unsigned turns[PEERS], ht_route_near near)
 
 TEST(test_turns_follow_zones_and_broken_links)
 {
-    unsigned members[PEERS] = {0}, count[PEERS] = {0}, turns[PEERS] = {0};
+    unsigned members[PEERS] = {}, count[PEERS] = {}, turns[PEERS] = {};
 
     host_new(&host);
     for (unsigned step = 0; step < 3000; step++) {
@@ -249,10 +249,10 @@ TEST(test_a_burst_of_turns_visits_the_nodes_evenly)
             tell("g", n, pid, true);
         }
         for (unsigned burst = 0; burst < 5; burst++) {
-            unsigned jobs[BUSY_NODES] = {0};
+            unsigned jobs[BUSY_NODES] = {};
 
             for (unsigned i = 0; i < BURST; i++) {
-                jobs[choose("g", (ht_route){0}).node - 2]++;
+                jobs[choose("g", (ht_route){}).node - 2]++;
             }
             for (unsigned n = 0; n < BUSY_NODES; n++) {
                 assert_in_range(jobs[n], 4, 16);

@@ -58,12 +58,11 @@ static ht_err sleeps(ht_actor *self, const ht_msg *msg, ht_call call)
     return ms == 0 || ht_sleep(self, ms) == HT_OK ? answer(self, call) : HT_OK;
 }
 
-static ht_err receives(ht_actor *self, void *arg)
+static ht_err receives(ht_actor *self, void *)
 {
     const ht_msg *msg;
     ht_call call;
 
-    (void)arg;
     while (ht_receive(self, HT_INFINITE, &msg, &call) == HT_OK) {
         (void)sleeps(self, msg, call);
     }
@@ -119,9 +118,8 @@ static void start_forwarder(void)
 
 /* ---- the client --------------------------------------------------------- */
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *number)
+static void on_answer(ht_actor *, const ht_reply *reply, void *number)
 {
-    (void)self;
     seen.answered += reply->err == HT_OK;
     seen.failed += reply->err == HT_EFAILED;
     if (reply->err == HT_EOVERLOAD) {
@@ -130,11 +128,10 @@ static void on_answer(ht_actor *self, const ht_reply *reply, void *number)
     }
 }
 
-static ht_err calls(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err calls(ht_actor *self, const ht_msg *, ht_call)
 {
     uint32_t number = ++seen.sent;
 
-    (void)msg, (void)call;
     CHECK_OK(ht_ask_async(self, &dest, "Work", &number, sizeof(number),
                           on_answer, (void *)(uintptr_t)number, NULL));
     return HT_OK;
@@ -184,22 +181,19 @@ static void expect_capacity(void)
     assert_non_null(strstr(seen.line, "actor=\"work\""));
 }
 
-static void
-on_log(ht_log_level level, const char *id, const char *text, void *arg)
+static void on_log(ht_log_level, const char *id, const char *text, void *)
 {
-    (void)level, (void)arg;
     if (strcmp(id, "HT-ACTOR-OVERLOAD") == 0) {
         seen.lines++;
         (void)snprintf(seen.line, sizeof(seen.line), "%s", text);
     }
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_behavior behavior = {.handle = calls};
     struct hti_rt_config config = host_config(&host, "a@test");
 
-    (void)state;
     memset(&seen, 0, sizeof(seen));
     dest = (ht_dest){.name = "work", .timeout_ms = TIMEOUT_MS};
     hti_log_init(&config.log, on_log, NULL, HT_LOG_WARN);
@@ -210,9 +204,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -232,7 +225,7 @@ computes_under_load(ht_actor *self, const ht_msg *msg, ht_call call)
 
 TEST(test_a_plain_actor_refuses_its_excess)
 {
-    start((ht_behavior){.handle = computes_under_load}, (ht_actor_spec){0});
+    start((ht_behavior){.handle = computes_under_load}, (ht_actor_spec){});
     CHECK_OK(ht_cast(node, client, "Go", NULL, 0));
     host_advance(&host, 2 * TIMEOUT_MS);
     CHECK(seen.sent >= 1200 && shed() > 600);
@@ -356,9 +349,8 @@ static struct {
     uint64_t from_ns, until_ns;
 } load;
 
-static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 struct later {
@@ -384,11 +376,10 @@ static ht_err hops_and_answers(ht_actor *self, void *letter)
 }
 
 /* Computes, and makes the three calls that arrive meanwhile. */
-static ht_err keeps_load_up(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err keeps_load_up(ht_actor *self, const ht_msg *, ht_call call)
 {
     struct later *later = ht_letter_new(sizeof(*later));
 
-    (void)msg;
     ht_call_detach(self);
     for (int i = 0; i < 3 && host.now_ns < load.until_ns; i++) {
         const ht_dest to = {.ref = siblings[++seen.sent % load.targets],
@@ -434,19 +425,17 @@ TEST(test_many_siblings_serve_their_capacity)
     expect_capacity_of(SIBLINGS, 0);
 }
 
-static ht_err naps(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err naps(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return ht_sleep(self, WORK_MS) == HT_OK ? answer(self, call) : HT_OK;
 }
 
 /* Calls the sibling whose index is the argument.  Only the first one counts. */
-static ht_err calls_sibling(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err calls_sibling(ht_actor *self, const ht_msg *msg, ht_call)
 {
     uint8_t index = *(const uint8_t *)ht_msg_args(msg).data;
     const ht_dest to = {.ref = siblings[index], .timeout_ms = TIMEOUT_MS};
 
-    (void)call;
     return ht_ask_async(self, &to, "Work", NULL, 0,
                         index == 0 ? on_answer : ignore, NULL, NULL);
 }
@@ -490,12 +479,11 @@ TEST(test_many_hot_siblings_cost_a_burst_nothing_if_it_waits_for_its_actor)
     expect_whole_bursts_beside(24, 5);
 }
 
-static ht_err calls_hastily(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err calls_hastily(ht_actor *self, const ht_msg *, ht_call)
 {
     static ht_call_id ids[45]; /* the calls of 150 ms */
     uint32_t number = ++seen.sent;
 
-    (void)msg, (void)call;
     if (number > 45) {
         (void)ht_call_cancel(self, ids[number % 45]);
     }

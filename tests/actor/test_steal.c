@@ -13,15 +13,13 @@ struct settler {
     unsigned sched;
 };
 
-static ht_err settler_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err settler_handle(ht_actor *self, const ht_msg *, ht_call)
 {
     /* Of those that keep to a scheduler one runs at a time, also while another
      * thread has that. */
     static atomic_uint running[SCHEDS];
     struct settler *s = ht_state(self);
 
-    (void)msg;
-    (void)call;
     if (hti_thread.sched->index != s->sched) {
         atomic_fetch_add(&s->elsewhere, 1);
     }
@@ -53,7 +51,7 @@ TEST(test_settled_actors_keep_to_their_scheduler)
     enum { COUNT = 16, TIMES = 200 };
     static const ht_behavior behavior = {.handle = settler_handle};
     static const ht_behavior spawner = {.init = settler_spawns_elsewhere};
-    struct settler settlers[COUNT] = {0};
+    struct settler settlers[COUNT] = {};
     ht_ref refs[COUNT], ref;
 
     assert_int_equal(ht_node_schedulers(node), SCHEDS);
@@ -91,13 +89,10 @@ TEST(test_settled_actors_keep_to_their_scheduler)
 
 static atomic_ulong worked;
 
-static ht_err work_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err work_handle(ht_actor *, const ht_msg *, ht_call)
 {
     struct timespec begin, now;
 
-    (void)self;
-    (void)msg;
-    (void)call;
     clock_gettime(CLOCK_MONOTONIC, &begin);
     do {
         clock_gettime(CLOCK_MONOTONIC, &now);
@@ -113,12 +108,10 @@ static const ht_behavior work_behavior = {.handle = work_handle};
 #define WORKERS 50
 
 /* Everything becomes runnable on the scheduler where this runs. */
-static ht_err boss_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err boss_handle(ht_actor *self, const ht_msg *, ht_call)
 {
     const ht_ref *workers = ht_state(self);
 
-    (void)msg;
-    (void)call;
     for (int i = 0; i < WORKERS; i++) {
         CHECK_OK(ht_cast(node, workers[i], "work", NULL, 0));
     }
@@ -130,7 +123,7 @@ static const ht_behavior boss_behavior = {.handle = boss_handle};
 TEST(test_idle_schedulers_steal)
 {
     ht_ref workers[WORKERS], boss;
-    struct hti_rt_stats stats = {0};
+    struct hti_rt_stats stats = {};
     unsigned rounds = 0;
 
     atomic_store(&worked, 0);
@@ -156,31 +149,25 @@ static int pipe_fds[2];
 static atomic_ulong bytes_read;
 static atomic_uint watch_sched;
 
-static ht_err pipe_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err pipe_ready(ht_actor *, int fd, int events, void *)
 {
     char buf[64];
     ssize_t n = read(fd, buf, sizeof(buf));
 
-    (void)self;
-    (void)arg;
     CHECK(events == HT_READ && n > 0);
     CHECK(hti_thread.sched->index == atomic_load(&watch_sched));
     atomic_fetch_add(&bytes_read, (unsigned long)n);
     return HT_OK;
 }
 
-static ht_err pipe_init(ht_actor *self, void *arg)
+static ht_err pipe_init(ht_actor *self, void *)
 {
-    (void)arg;
     atomic_store(&watch_sched, hti_thread.sched->index);
     return ht_watch(self, pipe_fds[0], HT_READ, pipe_ready, NULL);
 }
 
-static ht_err pipe_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err pipe_handle(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     CHECK(hti_thread.sched->index == atomic_load(&watch_sched));
     atomic_fetch_add(&worked, 1);
     return HT_OK;

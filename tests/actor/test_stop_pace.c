@@ -27,9 +27,8 @@ static struct host host;
 static ht_node *node;
 static unsigned planned, started, ended, out_of_order, warnings;
 
-static ht_err leaf_init(ht_actor *self, void *arg)
+static ht_err leaf_init(ht_actor *self, void *)
 {
-    (void)arg;
     leaves[started].pid = ht_self(self).pid;
     ht_set_state(self, &leaves[started++]);
     return HT_OK;
@@ -107,11 +106,10 @@ struct branches {
     unsigned count, leaves;
 };
 
-static ht_err client_init(ht_actor *self, void *arg)
+static ht_err client_init(ht_actor *, void *arg)
 {
     const struct branches *branches = arg;
 
-    (void)self;
     for (unsigned i = 0; i < branches->count; i++) {
         (void)supervise(branches->leaves - 1, &leaf, NULL);
     }
@@ -153,19 +151,16 @@ static void stops(ht_ref tree, uint32_t within_ms, enum order order)
 }
 
 static void
-count_warning(ht_log_level level, const char *id, const char *text, void *arg)
+count_warning(ht_log_level level, const char *id, const char *, void *)
 {
-    (void)text;
-    (void)arg;
     warnings += level == HT_LOG_WARN && strcmp(id, "HT-SUPERVISOR-HURRY") == 0;
 }
 
 /* The oldest leaf of every tree is a quick one. */
-static int setup(void **state)
+static int setup(void **)
 {
     struct hti_rt_config config = host_config(&host, "a@test");
 
-    (void)state;
     config.log = (struct hti_log){.fn = count_warning, .level = HT_LOG_WARN};
     CHECK_OK(host_start(&host, &config));
     node = host.node;
@@ -176,9 +171,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }

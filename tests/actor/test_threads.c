@@ -56,7 +56,7 @@ static void *cast_many(void *arg)
 
 TEST(test_fan_in_loses_nothing_and_keeps_order)
 {
-    struct sink sink = {0};
+    struct sink sink = {};
     struct sender senders[SENDERS];
     struct hti_rt_stats stats;
     unsigned long refused = 0;
@@ -134,7 +134,7 @@ static void *call_many(void *arg)
 
 TEST(test_threads_call_and_wait)
 {
-    struct sink sink = {0};
+    struct sink sink = {};
     struct sender senders[SENDERS];
     ht_ref ref;
 
@@ -150,8 +150,8 @@ TEST(test_threads_call_and_wait)
 
 TEST(test_a_thread_calls_a_name)
 {
-    struct sink sink = {0};
-    struct numbered n = {0};
+    struct sink sink = {};
+    struct numbered n = {};
     ht_reply reply;
 
     CHECK_OK(ht_spawn(node,
@@ -171,18 +171,16 @@ TEST(test_a_thread_calls_a_name)
     CHECK_ERR(ht_call_name_wait(node, "no@body", "sink", "n", &n, sizeof(n), 0,
                                 &reply),
               HT_ENOCONN);
-    CHECK_ERR(ht_call_wait(node, (ht_ref){0}, "n", NULL, 0, 0, &reply),
+    CHECK_ERR(ht_call_wait(node, (ht_ref){}, "n", NULL, 0, 0, &reply),
               HT_ENOPROC);
     ht_reply_fini(&reply);
 }
 
-static ht_err try_wait(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err try_wait(ht_actor *self, const ht_msg *, ht_call)
 {
     atomic_ulong *refused = ht_state(self);
     ht_reply reply;
 
-    (void)msg;
-    (void)call;
     CHECK_ERR(ht_call_wait(node, ht_self(self), "n", NULL, 0, 0, &reply),
               HT_EINVAL);
     atomic_fetch_add(refused, 1);
@@ -205,17 +203,15 @@ TEST(test_a_handler_may_not_wait)
 
 /* ---- spawning ----------------------------------------------------------- */
 
-static ht_err maybe_init(ht_actor *self, void *arg)
+static ht_err maybe_init(ht_actor *, void *arg)
 {
-    (void)self;
     return (uintptr_t)arg % 3 == 0 ? HT_EIO : HT_OK;
 }
 
 static const ht_behavior maybe_behavior = {.init = maybe_init};
 
-static void *spawn_many(void *arg)
+static void *spawn_many(void *)
 {
-    (void)arg;
     for (uintptr_t i = 0; i < 600; i++) {
         ht_ref ref;
         ht_err err = ht_spawn(
@@ -246,12 +242,10 @@ struct slow {
     atomic_ulong entered, release, ended;
 };
 
-static ht_err slow_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err slow_handle(ht_actor *self, const ht_msg *, ht_call)
 {
     struct slow *slow = ht_state(self);
 
-    (void)msg;
-    (void)call;
     atomic_store(&slow->entered, 1);
     wait_for(&slow->release, 1);
     return HT_OK;
@@ -269,7 +263,7 @@ TEST(test_a_thread_stops_an_actor_and_waits)
 {
     static const ht_behavior behavior = {.handle = slow_handle,
                                          .terminate = slow_terminate};
-    struct slow slow = {0};
+    struct slow slow = {};
     ht_actor_spec spec = {.behavior = &behavior, .arg = &slow};
     ht_ref ref;
 

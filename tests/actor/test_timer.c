@@ -9,9 +9,8 @@ static struct host host;
 static ht_node *node;
 static struct tracer a, b;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     node = host_new(&host);
     a = b = (struct tracer){.echo = false};
     tracer_spawn(node, &a, NULL);
@@ -19,9 +18,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -33,9 +31,8 @@ static void start(ht_actor *self, void *arg)
     a.err = ht_timer_start(self, after, interval, arg, &a.timer);
 }
 
-static void cancel(ht_actor *self, void *arg)
+static void cancel(ht_actor *self, void *)
 {
-    (void)arg;
     a.err = ht_timer_cancel(self, a.timer);
 }
 
@@ -121,13 +118,12 @@ TEST(test_cancel_with_the_event_on_its_way)
 #define MANY 1000
 
 /* Cancel every other one, start as many again: an id names one timer only. */
-static void use_many(ht_actor *self, void *arg)
+static void use_many(ht_actor *self, void *)
 {
     static char first[] = "first", second[] = "again";
     static ht_timer_id timers[MANY];
     ht_timer_id again;
 
-    (void)arg;
     for (unsigned i = 0; i < MANY; i++) {
         CHECK_OK(ht_timer_start(self, i, 0, first, &timers[i]));
     }
@@ -163,11 +159,10 @@ TEST(test_timers_end_with_their_actor)
     TRACER_CHECK(&a, "end(killed:killed) ");
 }
 
-static void send_after(ht_actor *self, void *arg)
+static void send_after(ht_actor *self, void *)
 {
     ht_msg *msg;
 
-    (void)arg;
     CHECK_OK(ht_msg_new("later", "x", 1, &msg));
     CHECK_OK(ht_send_after(self, 20, b.ref, &msg, &a.timer));
     CHECK(msg == NULL);
@@ -192,12 +187,11 @@ TEST(test_send_after)
     CHECK(ht_is_alive(node, a.ref));
 }
 
-static void bad_timers(ht_actor *self, void *arg)
+static void bad_timers(ht_actor *self, void *)
 {
     ht_timer_id id = {12345};
     ht_msg *none = NULL;
 
-    (void)arg;
     CHECK_ERR(ht_timer_start(self, HT_INFINITE, 0, NULL, &id), HT_EINVAL);
     CHECK_ERR(ht_send_after(self, 1, b.ref, &none, NULL), HT_EINVAL);
     CHECK_ERR(ht_timer_cancel(self, id), HT_ENOENT);
@@ -270,9 +264,8 @@ TEST(test_the_heap_gives_the_earliest_whatever_was_disarmed)
 
 static ht_err watch_ret;
 
-static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_ready(ht_actor *, int fd, int events, void *arg)
 {
-    (void)self;
     tracer_note(arg, "fd%d(%s%s) ", fd, events & HT_READ ? "r" : "",
                 events & HT_WRITE ? "w" : "");
     return watch_ret;
@@ -280,9 +273,8 @@ static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
 
 static int watch_events;
 
-static void watch(ht_actor *self, void *arg)
+static void watch(ht_actor *self, void *)
 {
-    (void)arg;
     a.err = ht_watch(self, 3, watch_events, on_ready, &a);
 }
 
@@ -369,9 +361,8 @@ TEST(test_watches_end_with_their_actor)
     CHECK(host_watched(&host, 3) == 0);
 }
 
-static void bad_watches(ht_actor *self, void *arg)
+static void bad_watches(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_ERR(ht_watch(self, -1, HT_READ, on_ready, NULL), HT_EINVAL);
     CHECK_ERR(ht_watch(self, 3, 8, on_ready, NULL), HT_EINVAL);
     CHECK_ERR(ht_watch(self, 3, HT_READ, NULL, NULL), HT_EINVAL);

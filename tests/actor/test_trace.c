@@ -21,9 +21,8 @@ static void cast(ht_ref to, const char *variant)
     CHECK_OK(ht_cast(node, to, variant, NULL, 0));
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
     cast(plain, "replied");
 }
 
@@ -32,9 +31,8 @@ static void work(void *arg)
     cast(plain, arg);
 }
 
-static void done(ht_actor *self, void *arg)
+static void done(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     cast(plain, "done");
 }
 
@@ -108,9 +106,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return strcmp(what, "wait") == 0 ? wait_twice(self) : HT_OK;
 }
 
-static ht_err init(ht_actor *self, void *arg)
+static ht_err init(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     CHECK(ht_trace_current().hops == 0);
     return HT_OK;
 }
@@ -120,10 +117,8 @@ static const ht_behavior behavior = {
 
 /* ---- the node and its spans --------------------------------------------- */
 
-static void
-on_log(ht_log_level level, const char *id, const char *text, void *arg)
+static void on_log(ht_log_level, const char *id, const char *text, void *)
 {
-    (void)level, (void)arg;
     snprintf(logged, sizeof logged, "%s %s", id, text);
     lines++;
 }
@@ -145,9 +140,8 @@ static void start(uint32_t one_in, uint32_t slow_ms)
         node, &(ht_actor_spec){.behavior = &behavior, .waits = true}, &waiter));
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_trace_set(NULL);
     host_free(&host);
     return 0;
@@ -188,7 +182,7 @@ static void expect(const char *want)
     FILE *out = fmemopen(text, sizeof text, "w");
 
     take_spans();
-    print_children(out, &(ht_trace){0});
+    print_children(out, &(ht_trace){});
     fclose(out);
     assert_string_equal(text, want);
 }
@@ -267,12 +261,9 @@ TEST(test_forwards_retries_and_streams)
     CHECK(lines == 0);
 }
 
-static ht_err on_batch(ht_actor *self,
-                       const ht_msg *const *msgs,
-                       const ht_call *calls,
-                       size_t n)
+static ht_err
+on_batch(ht_actor *, const ht_msg *const *, const ht_call *, size_t)
 {
-    (void)self, (void)msgs, (void)calls, (void)n;
     cast(plain, "batched");
     return HT_OK;
 }

@@ -43,7 +43,7 @@ TEST(test_syntax)
     }
     CHECK_OK(ht_trace_set_state(&trace, NULL));
     assert_int_equal(trace.flags, HT_TRACE_SAMPLED);
-    assert_int_equal(ht_trace_set_state(&(ht_trace){0}, "a=1"), HT_EINVAL);
+    assert_int_equal(ht_trace_set_state(&(ht_trace){}, "a=1"), HT_EINVAL);
 }
 
 TEST(test_long_members_go_first)
@@ -96,7 +96,7 @@ TEST(test_span)
     static struct host host;
     struct hti_rt_config config = host_config(&host, "a@test");
     ht_node *node;
-    struct hti_bytes bytes = {0};
+    struct hti_bytes bytes = {};
     ht_span *span;
 
     CHECK_OK(host_start(&host, &config));

@@ -25,22 +25,20 @@ static ht_err note_rights(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_behavior behavior = {.handle = note_rights};
 
-    (void)state;
     node = host_new(&host);
-    waiter = bystander = seen = (struct tracer){0};
+    waiter = bystander = seen = (struct tracer){};
     tracer_spawn(node, &waiter, &(ht_actor_spec){.waits = true});
     tracer_spawn(node, &bystander, &(ht_actor_spec){.waits = true});
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &judge));
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_free(&host);
     return 0;
 }
@@ -78,9 +76,8 @@ static void sleeps_with_rights(ht_actor *self, void *rights)
     clear_rights();
 }
 
-static void tells_and_clears(ht_actor *self, void *arg)
+static void tells_and_clears(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     tell("meanwhile");
     clear_rights();
 }
@@ -122,21 +119,19 @@ TEST(test_two_waiting_handlers_keep_their_own_users)
 
 /* ---- actors that the handler starts -------------------------------------- */
 
-static ht_err tells_in_init(ht_actor *self, void *arg)
+static ht_err tells_in_init(ht_actor *self, void *)
 {
-    (void)arg;
     tell("init");
     clear_rights();
     return ht_may_wait(node) ? ht_sleep(self, 10) : HT_OK;
 }
 
-static void spawns(ht_actor *self, void *child_waits)
+static void spawns(ht_actor *, void *child_waits)
 {
     static const ht_behavior behavior = {.init = tells_in_init};
     const ht_actor_spec spec = {.behavior = &behavior,
                                 .waits = *(bool *)child_waits};
 
-    (void)self;
     set_rights("ann");
     set_rights("restricted");
     CHECK_OK(ht_spawn(node, &spec, NULL));
@@ -153,11 +148,10 @@ TEST(test_init_neither_inherits_nor_clears_the_rights_of_its_spawner)
     }
 }
 
-static void asks(ht_actor *self, void *to)
+static void asks(ht_actor *, void *to)
 {
     ht_reply reply;
 
-    (void)self;
     set_rights("ann");
     set_rights("restricted");
     CHECK_OK(ht_ask_wait(node, to, "call", NULL, 0, &reply));

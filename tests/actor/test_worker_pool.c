@@ -41,9 +41,8 @@ static void note(const char *before, ht_actor *self, const char *after)
 
 /* ---- workers answer after WORK_MS --------------------------------------- */
 
-static ht_err worker_init(ht_actor *self, void *arg)
+static ht_err worker_init(ht_actor *self, void *)
 {
-    (void)arg;
     if (seen.starts_max != 0 && seen.started == seen.starts_max) {
         return HT_EIO;
     }
@@ -73,15 +72,13 @@ static ht_err worker_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_timer_start(self, WORK_MS, 0, NULL, &timer);
 }
 
-static ht_err worker_event(ht_actor *self, const ht_event *event)
+static ht_err worker_event(ht_actor *self, const ht_event *)
 {
-    (void)event;
     return ht_reply_ok(self, ((struct worker *)ht_state(self))->call, NULL, 0);
 }
 
-static void worker_terminate(ht_actor *self, const ht_exit *why)
+static void worker_terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     note("-", self, "");
 }
 
@@ -92,9 +89,8 @@ static const ht_behavior worker = {.init = worker_init,
 
 /* ---- the client --------------------------------------------------------- */
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self, (void)arg;
     if (reply->err == HT_OK) {
         seen.answers++;
     } else {
@@ -105,9 +101,8 @@ static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
 
 /* Makes a call of each letter.  "?" has a short timeout; "~" has none, and is
  * never answered. */
-static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call)
 {
-    (void)call;
     for (const char *c = ht_msg_variant(msg); *c != '\0'; c++) {
         ht_err err = ht_call_async(self, pool, (char[]){*c, '\0'}, c, 1,
                                    *c == '?'   ? 1
@@ -120,9 +115,8 @@ static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static ht_err client_event(ht_actor *self, const ht_event *event)
+static ht_err client_event(ht_actor *, const ht_event *event)
 {
-    (void)self;
     seen.writable += event->kind == HT_EVENT_WRITABLE;
     return HT_OK;
 }
@@ -143,12 +137,11 @@ static ht_err start(ht_pool_spec spec)
                     &pool);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_behavior behavior = {.handle = client_handle,
                                          .on_event = client_event};
 
-    (void)state;
     memset(&seen, 0, sizeof seen);
     lines[0] = '\0';
     node = host_new(&host);
@@ -156,9 +149,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     host_advance(&host, 1000);
     CHECK(hti_rt_is_idle(node)); /* nothing is left in any load */
     host_free(&host);
@@ -284,9 +276,8 @@ TEST(test_a_dead_worker_is_replaced)
     EXPECT(2000, "-1 +2 2b");
 }
 
-static void fail_now(ht_actor *self, void *arg)
+static void fail_now(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK_OK(ht_actor_fail(self, "on purpose"));
 }
 
@@ -410,11 +401,10 @@ TEST(test_a_kill_reaches_the_workers)
     EXPECT(0, "-0");
 }
 
-static void stop_after_a_call(ht_actor *self, void *arg)
+static void stop_after_a_call(ht_actor *self, void *)
 {
     ht_reply reply;
 
-    (void)arg;
     CHECK_OK(ht_stop(node, ht_self(self), NULL));
     CHECK_ERR(ht_call_wait(node, client, "", NULL, 0, WORK_MS, &reply),
               HT_ETIMEDOUT);
@@ -434,9 +424,9 @@ TEST(test_a_worker_that_was_told_to_end_gets_no_message)
 
 static ht_err receiving_init(ht_actor *self, void *arg)
 {
-    ht_received got = {0};
+    ht_received got = {};
 
-    CHECK_OK(ht_timer_start(self, WORK_MS, 0, NULL, &(ht_timer_id){0}));
+    CHECK_OK(ht_timer_start(self, WORK_MS, 0, NULL, &(ht_timer_id){}));
     while (got.event == NULL) {
         CHECK_OK(ht_receive_any(self, HT_INFINITE, &got));
         CHECK(got.msg == NULL);

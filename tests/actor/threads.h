@@ -20,16 +20,14 @@
 static struct host_threads host;
 static ht_node *node;
 
-static inline int setup(void **state)
+static inline int setup(void **)
 {
-    (void)state;
     node = host_threads_new(&host, SCHEDS);
     return 0;
 }
 
-static inline int teardown(void **state)
+static inline int teardown(void **)
 {
-    (void)state;
     CHECK(hti_flights_pending(node) == 0);
     host_threads_free(&host);
     return 0;
@@ -70,12 +68,11 @@ struct hop {
     atomic_ulong *done;
 };
 
-static inline ht_err hop_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static inline ht_err hop_handle(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct hop *hop = ht_state(self);
     uint32_t left;
 
-    (void)call;
     memcpy(&left, ht_msg_args(msg).data, sizeof(left));
     if (left == 0) {
         atomic_fetch_add(hop->done, 1);

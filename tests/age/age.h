@@ -54,7 +54,7 @@ void age_fill_link(ht_node *a, ht_node *b);
     {                                                                          \
         age_check(&(struct age_row){__VA_ARGS__}, test##_body);                \
     }                                                                          \
-    static void test##_body(__attribute__((unused)) ht_sim *sim,               \
-                            __attribute__((unused)) const char *name)
+    static void test##_body([[maybe_unused]] ht_sim *sim,                      \
+                            [[maybe_unused]] const char *name)
 
 #endif /* TESTS_AGE_AGE_H */

@@ -4,18 +4,16 @@
 #include "sim/sim.h"
 #include "tests/age/age.h"
 
-static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err answer(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return ht_reply_ok(self, call, "", 0);
 }
 
 static const ht_behavior echo = {.handle = answer};
 
 /* The link of a peer that has died waits for so long to be resumed. */
-static ht_err give_up_soon(ht_config_file *file, unsigned number, void *arg)
+static ht_err give_up_soon(ht_config_file *file, unsigned, void *)
 {
-    (void)number, (void)arg;
     return ht_config_set(file, "limits", "silence", "5s");
 }
 
@@ -25,7 +23,7 @@ ROW(test_peers,
     .cluster = {.apart = true, .configure = give_up_soon})
 {
     struct sim_node *peer = sim_node_of(ht_sim_node(sim, 1));
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_ref ref;
 
     ht_sim_kill(sim, 1);

@@ -8,9 +8,8 @@
 static ht_node *node;
 static ht_probe *probe;
 
-static ht_err lower_limits(ht_config_file *file, unsigned number, void *arg)
+static ht_err lower_limits(ht_config_file *file, unsigned number, void *)
 {
-    (void)arg;
     if (number != CLIENT) {
         CHECK_OK(ht_config_set(file, "kv", "watchers", "4"));
         CHECK_OK(ht_config_set(file, "kv", "leases", "16"));
@@ -30,7 +29,7 @@ static void begin(ht_sim *sim)
 static void call(const char *method, const ProtobufCMessage *request)
 {
     ht_args args = HT_ARGS_INIT;
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_ref front;
 
     CHECK_OK(ht_kv_front(node, NULL, &front));
@@ -61,9 +60,8 @@ ROW(test_leases_and_locks, .count = 500, STORE)
     call("LeaseRevoke", &request.base);
 }
 
-static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call asked)
+static ht_err answer(ht_actor *self, const ht_msg *, ht_call asked)
 {
-    (void)msg;
     return ht_reply_ok(self, asked, "", 0);
 }
 
@@ -97,9 +95,8 @@ ROW(test_singletons, .count = 500, STORE)
 static ht_kv_watch *watch;
 static unsigned puts_seen;
 
-static void on_change(ht_actor *self, const ht_kv_event *event, void *arg)
+static void on_change(ht_actor *, const ht_kv_event *event, void *)
 {
-    (void)self, (void)arg;
     puts_seen += event->kind == HT_KV_PUT;
 }
 
@@ -109,9 +106,8 @@ static ht_err start_watch(ht_actor *self, void *key)
         self, &(ht_kv_watch_spec){.key = key, .on_event = on_change}, &watch);
 }
 
-static ht_err end_watch(ht_actor *self, void *arg)
+static ht_err end_watch(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     ht_kv_watch_free(watch);
     return HT_OK;
 }

@@ -5,9 +5,8 @@
 static struct hti_backoff backoff;
 static uint64_t now_ms;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     hti_backoff_init(&backoff, 100, 30000);
     now_ms = 0;
     return 0;

@@ -24,7 +24,7 @@ on_line(ht_log_level level, const char *id, const char *text, void *arg)
 
 TEST(test_a_line_reaches_the_function)
 {
-    struct line line = {0};
+    struct line line = {};
     struct hti_log log;
 
     hti_log_init(&log, on_line, &line, 0);
@@ -50,7 +50,7 @@ TEST(test_levels)
 
 TEST(test_lines_below_the_level_are_left_out)
 {
-    struct line line = {0};
+    struct line line = {};
     struct hti_log log;
 
     hti_log_init(&log, on_line, &line, 0);
@@ -64,7 +64,7 @@ TEST(test_lines_below_the_level_are_left_out)
 TEST(test_a_long_line_is_cut_and_marked)
 {
     static char big[8192];
-    struct line line = {0};
+    struct line line = {};
     struct hti_log log;
 
     memset(big, 'x', sizeof big - 1);
@@ -77,7 +77,7 @@ TEST(test_a_long_line_is_cut_and_marked)
 TEST(test_a_long_line_is_cut_between_characters)
 {
     char value[601] = "";
-    struct line line = {0};
+    struct line line = {};
     struct hti_log log;
 
     for (size_t i = 0; i < sizeof value - 1; i += 2) {
@@ -94,7 +94,7 @@ TEST(test_a_long_line_is_cut_between_characters)
 __attribute__((format(printf, 2, 3))) static void
 check_line(const char *want, const char *format, ...)
 {
-    struct line line = {0};
+    struct line line = {};
     struct hti_log log;
     va_list args;
 
@@ -158,7 +158,7 @@ TEST(test_a_long_string_is_cut_within_its_quotes)
 
 TEST(test_a_flood_is_counted_not_written)
 {
-    struct hti_log_limit limit = {0};
+    struct hti_log_limit limit = {};
     unsigned suppressed = 99;
 
     CHECK(hti_log_allow(&limit, 5, 2, &suppressed));
@@ -175,7 +175,7 @@ TEST(test_a_flood_is_counted_not_written)
 /* Threads read the clock before they take the lock of a limit. */
 TEST(test_an_earlier_time_begins_no_period)
 {
-    struct hti_log_limit limit = {0};
+    struct hti_log_limit limit = {};
     unsigned suppressed;
 
     CHECK(hti_log_allow(&limit, 5, 1, &suppressed));
@@ -211,7 +211,7 @@ TEST(test_a_full_stderr_stops_nobody)
 
 TEST(test_a_lasting_reason_grows_quiet_and_hides_no_other)
 {
-    struct hti_log_limit limit = {0};
+    struct hti_log_limit limit = {};
     unsigned lines = 0, unreported = 0, left_out;
 
     for (uint64_t ms = 10; ms <= 600000; ms += 10, unreported++) {

@@ -197,7 +197,7 @@ static void *produce(void *arg)
 
 TEST(test_blocks_cross_threads_in_order)
 {
-    unsigned ids[PRODUCERS], next[PRODUCERS] = {0}, got = 0;
+    unsigned ids[PRODUCERS], next[PRODUCERS] = {}, got = 0;
     pthread_t threads[PRODUCERS];
 
     hti_mpsc_init(&queue);

@@ -20,11 +20,10 @@ static const ht_metric table[] = {
 
 static char text[1000];
 
-static void print(const ht_sample *sample, void *arg)
+static void print(const ht_sample *sample, void *)
 {
     size_t len = strlen(text);
 
-    (void)arg;
     snprintf(text + len, sizeof(text) - len, "%s{%s} %s%g\n", sample->name,
              sample->labels, sample->counter ? "+" : "", sample->value);
 }
@@ -50,8 +49,8 @@ TEST(test_histograms_add_up)
         0, 1, 2, 3, 4, 5, 1u << 30, (1u << 30) + 1, 1ull << 60};
     static const uint64_t buckets[HT_HISTOGRAM_BUCKETS] = {2, 1,        2,
                                                            1, [30] = 1, 2};
-    ht_histogram parts[2] = {0};
-    ht_histogram_sample sample = {0};
+    ht_histogram parts[2] = {};
+    ht_histogram_sample sample = {};
     struct hti_metrics metrics;
     uint64_t sum = 0;
 

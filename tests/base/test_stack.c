@@ -94,7 +94,7 @@ static void test_both_sides_keep_their_rounding(void)
     hti_stack_free(stack);
 }
 
-static _Thread_local int thread_number;
+static thread_local int thread_number;
 
 static HTI_AFTER_WAIT void check_thread(int number)
 {

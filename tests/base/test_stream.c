@@ -36,7 +36,7 @@ static const char *rest(const struct hti_stream *s)
 
 TEST(test_bytes_are_kept_until_released)
 {
-    struct hti_stream s = {0};
+    struct hti_stream s = {};
     unsigned released = 0;
 
     append(&s, "one ");
@@ -64,7 +64,7 @@ TEST(test_bytes_are_kept_until_released)
 
 TEST(test_an_empty_stream_takes_no_memory)
 {
-    struct hti_stream s = {0};
+    struct hti_stream s = {};
 
     for (unsigned i = 0; i < 1000; i++) {
         append(&s, "some");
@@ -79,14 +79,14 @@ TEST(test_an_empty_stream_takes_no_memory)
 
 TEST(test_without_memory_nothing_is_added)
 {
-    struct hti_stream s = {0};
+    struct hti_stream s = {};
     unsigned released = 0;
 
     append(&s, "a");
     hti_alloc_fail_after(1);
     CHECK_ERR(hti_stream_append_ref(&s, "b", 1, count, &released), HT_ENOMEM);
     hti_alloc_fail_after(1);
-    CHECK_ERR(hti_stream_append(&s, (char[2000]){0}, 2000), HT_ENOMEM);
+    CHECK_ERR(hti_stream_append(&s, (char[2000]){}, 2000), HT_ENOMEM);
     hti_alloc_fail_after(0);
     append(&s, "c");
     assert_string_equal(rest(&s), "ac");

@@ -36,7 +36,7 @@ static void end(void)
 /* From an address of its own, 0: a Unix socket. */
 static ht_err add(unsigned i, unsigned address, enum hti_rank rank)
 {
-    uint8_t key[HTI_ADDRESS_KEY_BYTES] = {0};
+    uint8_t key[HTI_ADDRESS_KEY_BYTES] = {};
 
     memcpy(key, &address, sizeof(address));
     return hti_unauthenticated_add(&table, &all[i], key, rank, 1000);
@@ -168,7 +168,7 @@ TEST(test_an_address_loses_its_lowest_ranked_connection_first)
  * them proves something. */
 TEST(test_a_suspect_goes_first)
 {
-    uint8_t guesser[HTI_ADDRESS_KEY_BYTES] = {7}, none[sizeof(guesser)] = {0};
+    uint8_t guesser[HTI_ADDRESS_KEY_BYTES] = {7}, none[sizeof(guesser)] = {};
     struct hti_unauthenticated_stats stats;
 
     begin(1000, false);

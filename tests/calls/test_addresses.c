@@ -8,22 +8,20 @@ static struct pipe_world *w;
 static struct pipe_node *a, *b;
 static struct probe caller, actor, other, entities;
 
-static int start(void **state)
+static int start(void **)
 {
-    (void)state;
     w = pipe_new(1);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", NULL);
-    caller = actor = other = entities = (struct probe){0};
+    caller = actor = other = entities = (struct probe){};
     CHECK_OK(probe_spawn(a, NULL, false, &caller));
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
     return 0;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     pipe_free(w);
     return 0;
 }
@@ -67,11 +65,10 @@ TEST(test_a_name_comes_before_an_entity)
     CHECK(actor.casts == 1 && entities.casts == 3);
 }
 
-static ht_err call_dest(ht_actor *self, struct probe *probe, void *name)
+static ht_err call_dest(ht_actor *self, struct probe *, void *name)
 {
-    (void)probe;
-    return ht_forward(self, (ht_call){0}, &(ht_dest){.name = name}, "told",
-                      NULL, 0);
+    return ht_forward(self, (ht_call){}, &(ht_dest){.name = name}, "told", NULL,
+                      0);
 }
 
 TEST(test_also_the_name_on_another_node)

@@ -94,7 +94,7 @@ static void change_worker(unsigned i)
     w->next.window = below(4);
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior behavior = {.handle = work};
     const ht_actor_spec spec = {.name = "w",
@@ -103,7 +103,6 @@ static ht_err start(ht_node *node, void *arg)
     ht_ref ref;
     ht_err err = ht_spawn(node, &spec, &ref);
 
-    (void)arg;
     return err != HT_OK ? err : ht_group_join(node, NULL, "g", ref);
 }
 
@@ -155,11 +154,10 @@ static struct slot {
     uint32_t read;
 } slots[SLOTS];
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct slot *s = arg;
 
-    (void)self;
     HT_SIM_CHECK(sim, s->busy && !s->answered);
     HT_SIM_CHECK(sim, ht_sim_now_ms(sim) <= s->began_ms + TIMEOUT_MS);
     s->answered = true;
@@ -244,9 +242,8 @@ static void look(ht_actor *self, struct slot *s)
     }
 }
 
-static ht_err step(ht_actor *self, void *arg)
+static ht_err step(ht_actor *self, void *)
 {
-    (void)arg;
     for (struct slot *s = slots; s < slots + SLOTS; s++) {
         (s->busy ? look : begin)(self, s);
     }
@@ -256,9 +253,8 @@ static ht_err step(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static ht_err end_all(ht_actor *self, void *arg)
+static ht_err end_all(ht_actor *self, void *)
 {
-    (void)arg;
     for (struct slot *s = slots; s < slots + SLOTS; s++) {
         end(self, s);
     }
@@ -295,9 +291,8 @@ static void suffer(ht_probe *client)
     HT_SIM_OK(sim, ht_probe_run(client, end_all, NULL));
 }
 
-static void run(ht_sim *cluster, void *arg)
+static void run(ht_sim *cluster, void *)
 {
-    (void)arg;
     sim = cluster;
     calls = model.failures = 0;
     HT_SIM_OK(sim, ht_breaker_new(FAILURES, OPEN_MS, &own));

@@ -14,13 +14,12 @@ static const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
 /* Every method answers by calling this. */
 static void (*_Atomic answer)(ProtobufCClosure reply, void *call);
 
-static void invoke(ProtobufCService *service,
-                   unsigned method,
-                   const ProtobufCMessage *in,
+static void invoke(ProtobufCService *,
+                   unsigned,
+                   const ProtobufCMessage *,
                    ProtobufCClosure reply,
                    void *call)
 {
-    (void)service, (void)method, (void)in;
     answer(reply, call);
 }
 
@@ -37,21 +36,18 @@ static int setup(void **state)
     return 0;
 }
 
-static void replies_with_slip(ProtobufCClosure reply, void *call)
+static void replies_with_slip(ProtobufCClosure, void *call)
 {
-    (void)reply;
     desk__clerk__fetch__reply(call, &slip);
 }
 
-static void replies_with_stamp(ProtobufCClosure reply, void *call)
+static void replies_with_stamp(ProtobufCClosure, void *call)
 {
-    (void)reply;
     desk__clerk__date__reply(call, &stamp);
 }
 
-static void replies_with_empty(ProtobufCClosure reply, void *call)
+static void replies_with_empty(ProtobufCClosure, void *call)
 {
-    (void)reply;
     ht_service_reply(call, &empty.base);
 }
 
@@ -60,9 +56,8 @@ static void gives_stamp_to_closure(ProtobufCClosure reply, void *call)
     reply(&stamp.base, call);
 }
 
-static void forwards_to_date(ProtobufCClosure reply, void *call)
+static void forwards_to_date(ProtobufCClosure, void *call)
 {
-    (void)reply;
     answer = replies_with_stamp;
     desk__clerk__date__forward(&clerk, NULL, NULL, call);
 }
@@ -129,9 +124,8 @@ TEST(test_types_are_compared_by_name)
     check_fetch_works(replies_with_another_descriptor);
 }
 
-static void streams_slip_and_stamp(ProtobufCClosure reply, void *call)
+static void streams_slip_and_stamp(ProtobufCClosure, void *call)
 {
-    (void)reply;
     CHECK_OK(desk__clerk__list__more(ht_service_call(call), &slip));
     CHECK_ERR(ht_service_more(ht_service_call(call), &stamp.base), HT_EINVAL);
 }

@@ -135,7 +135,7 @@ void world_start(uint64_t seed, const struct pipe_opts *opts)
     for (unsigned i = 0; i < NODES; i++) {
         start(i);
     }
-    client = (struct probe){0};
+    client = (struct probe){};
     CHECK_OK(probe_spawn(nodes[A], NULL, false, &client));
     pipe_run(world, 1000);
 }
@@ -146,16 +146,14 @@ void world_restart(unsigned node)
     start(node);
 }
 
-int world_setup(void **state)
+int world_setup(void **)
 {
-    (void)state;
-    world_start(1, &(struct pipe_opts){0});
+    world_start(1, &(struct pipe_opts){});
     return 0;
 }
 
-int world_teardown(void **state)
+int world_teardown(void **)
 {
-    (void)state;
     pipe_run(world, 30000);
     for (unsigned i = 0; i < NODES; i++) {
         CHECK(hti_flights_pending(nodes[i]->node) == 0);
@@ -174,12 +172,11 @@ ht_dest worker_on(unsigned node)
 
 /* ---- the client --------------------------------------------------------- */
 
-void keep_result(ht_actor *self, const ht_reply *reply, void *arg)
+void keep_result(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct result *r = arg;
     size_t len = reply->len < sizeof(r->data) ? reply->len : sizeof(r->data);
 
-    (void)self;
     r->replies++;
     r->err = reply->err;
     r->at_ms = pipe_now_ms(world);
@@ -204,15 +201,14 @@ struct order {
 
 /* Frees the message right after the call, so that the test notices if the
  * library fails to copy it. */
-static ht_err do_call(ht_actor *self, struct probe *probe, void *arg)
+static ht_err do_call(ht_actor *self, struct probe *, void *arg)
 {
     struct order *o = arg;
     struct result *r = o->result;
     char *text = strdup("thisDo");
     ht_err err;
 
-    (void)probe;
-    *r = (struct result){0};
+    *r = (struct result){};
     err = o->stream.id != 0
               ? ht_stream_next_async(self, o->stream, o->to.timeout_ms,
                                      keep_result, r, &r->id)
@@ -237,9 +233,8 @@ void next_begin(ht_stream stream, uint32_t timeout_ms, struct result *result)
     in_client(do_call, &order);
 }
 
-static ht_err do_cancel(ht_actor *self, struct probe *probe, void *arg)
+static ht_err do_cancel(ht_actor *self, struct probe *, void *arg)
 {
-    (void)probe;
     return ht_call_cancel(self, ((struct result *)arg)->id);
 }
 
@@ -248,11 +243,10 @@ void ask_cancel(struct result *result)
     in_client(do_cancel, result);
 }
 
-static ht_err do_open(ht_actor *self, struct probe *probe, void *arg)
+static ht_err do_open(ht_actor *, struct probe *probe, void *arg)
 {
     struct order *o = arg;
 
-    (void)self;
     return ht_stream_open(probe->node, &o->to, "Do", "this", 4, &o->stream);
 }
 

@@ -38,13 +38,12 @@ static ht_err on_admin(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_behavior admin = {.handle = on_admin};
     ht_config config = node_config("a", HT_ENCRYPT_COOKIE, &log_);
     ht_ref ref;
 
-    (void)state;
     requests = 0;
     client = (struct client){.node = node_start(&config),
                              .peer = strdup("a@localhost"),
@@ -58,9 +57,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     client_close(&client);
     log_fini(&log_);
     return 0;

@@ -62,7 +62,7 @@ static ht_err go_on(ht_actor *self, uint8_t number, unsigned hop)
 {
     const char *next = names[node_of(&walks[number], CAST, hop)];
     ht_node *node = ht_actor_node(self);
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_err err = ht_sleep(self, 1 + ht_sim_random(sim, 30));
 
     (void)!ht_cast_name(node, next, "notes", methods[CAST][hop], &number, 1);
@@ -96,20 +96,18 @@ static ht_err step(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static ht_err take_note(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err take_note(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     return HT_OK;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior walker = {.handle = step};
     static const ht_behavior notes = {.handle = take_note};
     const ht_actor_spec spec = {
         .name = "walker", .behavior = &walker, .waits = true};
 
-    (void)arg;
     lives[ht_sim_number(node)]++;
     CHECK_OK(ht_spawn(node, &spec, NULL));
     return ht_spawn(node, &(ht_actor_spec){.name = "notes", .behavior = &notes},
@@ -313,7 +311,7 @@ static void keep_span(json_t *span, unsigned node)
 /* Plays the collector for one request, and returns the number of its spans. */
 static unsigned export_batch(unsigned node)
 {
-    struct hti_bytes body = {0};
+    struct hti_bytes body = {};
     const struct hti_pairs own = {
         {{(char *)"service.name", (char *)"a\"b"},
          {(char *)"service.instance.id", (char *)names[node]}},
@@ -482,11 +480,10 @@ static void walk_and_lose_the_middle(ht_probe *caller)
     tree_fini(&tree);
 }
 
-static void run(ht_sim *cluster, void *arg)
+static void run(ht_sim *cluster, void *)
 {
     ht_probe *caller = ht_probe_new(cluster, ENTRY, NULL);
 
-    (void)arg;
     sim = cluster;
     client = (struct client){.node = ht_sim_node(sim, ENTRY),
                              .peer = (char *)names[ENTRY],
@@ -522,9 +519,8 @@ TEST(test_seeds)
     CHECK_OVER_SEEDS(whole_trees > 0 && torn_trees > 0 && failed_spans > 0);
 }
 
-static void overfill_a_batch(ht_sim *cluster, void *arg)
+static void overfill_a_batch(ht_sim *cluster, void *)
 {
-    (void)arg;
     sim = cluster;
     exported = json_object();
     for (unsigned i = 0; i <= HTI_OTLP_BATCH_SPANS; i++) {

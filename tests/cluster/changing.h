@@ -155,9 +155,8 @@ cast_item(ht_actor *self, struct sender *s, unsigned to, size_t more)
                                            "Item", item, sizeof(*item) + more));
 }
 
-static void ignore_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore_reply(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 static void announce_member(ht_node *node, struct sender *s)
@@ -189,12 +188,11 @@ static void send_something(ht_actor *self, struct sender *s)
 
 /* Sends one burst of messages.  A sender does not start until every receiver
  * has greeted it, and so is monitoring it. */
-static ht_err take_turn(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err take_turn(ht_actor *self, const ht_msg *, ht_call)
 {
     struct sender *s = ht_state(self);
     ht_node *node = ht_actor_node(self);
 
-    (void)msg, (void)call;
     if (++s->greetings < RECEIVERS) {
         return HT_OK;
     }

@@ -74,11 +74,10 @@ static inline void connected(struct pipe_opts opts)
     CHECK(erl_dial(&e));
     hears_nothing(&e);
 }
-#define USUAL ((struct pipe_opts){0})
+#define USUAL ((struct pipe_opts){})
 
-static inline int finish(void **state)
+static inline int finish(void **)
 {
-    (void)state;
     erl_close(&e);
     erl_close(&f);
     pipe_free(w);
@@ -87,7 +86,7 @@ static inline int finish(void **state)
 
 static inline ht_ref process(const struct erl *of, uint64_t pid)
 {
-    ht_ref ref = {0};
+    ht_ref ref = {};
 
     CHECK_OK(hti_rt_pid_in(c->node, hti_bytes_of(of->name), of->creation, pid,
                            &ref));

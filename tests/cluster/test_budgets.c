@@ -52,7 +52,7 @@ TEST(test_what_fits_into_a_budget)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        assert_int_equal(hti_budget_fits(&(struct hti_budgets){0}, rows[i].len,
+        assert_int_equal(hti_budget_fits(&(struct hti_budgets){}, rows[i].len,
                                          rows[i].queued, MAX_BYTES),
                          rows[i].fits);
     }

@@ -31,7 +31,7 @@ static void start(struct pipe_opts opts)
     w = pipe_new(1);
     hub = pipe_start(w, "hub", &(struct pipe_opts){.role_cookie = ROLE_COOKIE});
     device = pipe_start(w, "device", &opts);
-    at_hub = at_device = (struct probe){0};
+    at_hub = at_device = (struct probe){};
     CHECK_OK(probe_spawn(hub, "server", false, &at_hub));
     CHECK_OK(probe_spawn(device, "client", false, &at_device));
     CHECK_OK(probe_watch_nodes(hub, &at_hub));
@@ -48,9 +48,8 @@ dial(struct pipe_node *from, const char *address, struct hti_link_times times)
     pipe_run(w, 2000);
 }
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     pipe_free(w);
     w = NULL;
     return 0;
@@ -95,7 +94,7 @@ TEST(test_a_hub_uses_a_slow_heartbeat_only_for_the_peers_of_a_role)
     start((struct pipe_opts){.cookie = ROLE_COOKIE});
     set_role_times(thrifty);
     dial(device, "hub:1", thrifty);
-    dial(pipe_start(w, "server", NULL), "hub:1", (struct hti_link_times){0});
+    dial(pipe_start(w, "server", NULL), "hub:1", (struct hti_link_times){});
     assert_in_range(idle_bytes("device@test"), 500, 2000);
     assert_in_range(idle_bytes("server@test"), 30000, 120000);
     assert_int_equal(at_hub.broken + at_device.broken, 0);
@@ -125,14 +124,14 @@ TEST(test_the_times_of_a_role_change_while_its_link_is_up)
     set_role_times(thrifty);
     CHECK(idle_bytes("device@test") < 2000);
     pipe_run(w, 30000);
-    set_role_times((struct hti_link_times){0});
+    set_role_times((struct hti_link_times){});
     CHECK(idle_bytes("device@test") > 15000);
     assert_int_equal(at_hub.downs_of_nodes, 0);
 }
 
 TEST(test_a_target_gives_its_times_to_a_link_that_the_peer_has_dialled)
 {
-    start((struct pipe_opts){0});
+    start((struct pipe_opts){});
     dial(device, "hub:1", thrifty);
     dial(hub, "device:1", thrifty);
     CHECK(idle_bytes("device@test") < 2000);
@@ -154,8 +153,8 @@ static void trickle(const struct hti_link *link, unsigned seconds)
 
 TEST(test_the_bytes_of_an_unfinished_record_keep_a_link_alive)
 {
-    start((struct pipe_opts){0});
-    dial(device, "hub:1", (struct hti_link_times){0});
+    start((struct pipe_opts){});
+    dial(device, "hub:1", (struct hti_link_times){});
     pipe_set_listening(hub, false);
     pipe_stall(device, hub, true);
     pipe_run(w, 3500);
@@ -167,9 +166,8 @@ TEST(test_the_bytes_of_an_unfinished_record_keep_a_link_alive)
 
 static uint32_t packets;
 
-static uint32_t count_packets(void *io_arg)
+static uint32_t count_packets(void *)
 {
-    (void)io_arg;
     return packets;
 }
 
@@ -178,8 +176,8 @@ TEST(test_packets_behind_a_lost_one_keep_a_link_alive)
     static struct hti_link_io io;
     struct hti_link_conn *conn;
 
-    start((struct pipe_opts){0});
-    dial(device, "hub:1", (struct hti_link_times){0});
+    start((struct pipe_opts){});
+    dial(device, "hub:1", (struct hti_link_times){});
     conn = link_of(hub, "device@test")->writer;
     io = *conn->io;
     io.out_of_order = count_packets;
@@ -199,7 +197,7 @@ TEST(test_unfinished_records_do_not_prolong_a_handshake)
     struct pipe_end *stranger;
     char byte;
 
-    start((struct pipe_opts){0});
+    start((struct pipe_opts){});
     stranger = pipe_raw(hub);
     pipe_settle(w);
     trickle(TAILQ_FIRST(&hub->cluster->links), 6);
@@ -213,7 +211,7 @@ TEST(test_a_hidden_node_resumes_only_if_it_is_told_to)
 {
     for (unsigned always = 0; always <= 1; always++) {
         start((struct pipe_opts){.hidden = true, .resumes_if_hidden = always});
-        dial(device, "hub:1", (struct hti_link_times){0});
+        dial(device, "hub:1", (struct hti_link_times){});
         CHECK_OK(probe_call(device, &at_device, ht_find(device->node, "server"),
                             "hold", "", HT_INFINITE));
         pipe_run(w, 20);
@@ -233,7 +231,7 @@ TEST(test_silent_clients_do_not_make_their_hub_feel_cut_off)
     const struct pipe_opts opts = {.hidden = true, .resumes_if_hidden = true};
     struct pipe_node *client;
 
-    start((struct pipe_opts){0});
+    start((struct pipe_opts){});
     client = pipe_start(w, "client", &opts);
     dial(device, "hub:1", thrifty);
     dial(client, "hub:1", thrifty);
@@ -256,9 +254,8 @@ TEST(test_a_hidden_node_learns_at_once_that_it_was_given_up)
     }
 }
 
-static bool knows_hub(void *arg)
+static bool knows_hub(void *)
 {
-    (void)arg;
     return hti_rt_find_node(device->node, "hub@test") != 0;
 }
 

@@ -4,9 +4,8 @@
 
 static ht_err result;
 
-static void on_result(void *arg, ht_err err, const char *text)
+static void on_result(void *, ht_err err, const char *)
 {
-    (void)arg, (void)text;
     result = err;
 }
 

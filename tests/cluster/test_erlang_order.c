@@ -35,14 +35,12 @@ TEST(test_a_name_and_a_stop_do_not_pass_a_pid)
     HEARS_OP(&e, EXIT2);
 }
 
-static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
-static ht_err call_behind_bulk(ht_actor *self, void *arg)
+static ht_err call_behind_bulk(ht_actor *self, void *)
 {
-    (void)arg;
     cast_bulk();
     return ht_call_async(self, process(&e, 9), "get", NULL, 0, 10, ignore, NULL,
                          NULL);

@@ -375,7 +375,7 @@ static void check_group(unsigned g)
             want++;
         }
     }
-    assert_memory_equal(s.pg.view[g], (uint64_t[ACTORS]){0},
+    assert_memory_equal(s.pg.view[g], (uint64_t[ACTORS]){},
                         sizeof s.pg.view[g]);
     for (unsigned p = 0; p < PROCESSES; p++) {
         want += s.times[g][p] > 0;
@@ -439,9 +439,8 @@ TEST(test_seeds)
     }
 }
 
-static int say_seed(void **state)
+static int say_seed(void **)
 {
-    (void)state;
     print_message("the last seed was %llu\n", (unsigned long long)s.seed);
     return 0;
 }

@@ -33,15 +33,13 @@ static ht_err count_in(struct counter *c, const ht_msg *msg)
     return HT_OK;
 }
 
-static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count(ht_actor *, const ht_msg *msg, ht_call)
 {
-    (void)self, (void)call;
     return count_in(&counter, msg);
 }
 
-static ht_err count_own(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count_own(ht_actor *self, const ht_msg *msg, ht_call)
 {
-    (void)call;
     return count_in(ht_state(self), msg);
 }
 
@@ -77,7 +75,7 @@ static void start(const struct pipe_opts *a_opts)
 
 static ht_err cast_one(size_t len)
 {
-    char data[2048] = {0};
+    char data[2048] = {};
     ht_err err;
 
     memcpy(data, &sent, sizeof sent);
@@ -100,7 +98,7 @@ static void note(const ht_peer_info *info, void *arg)
 
 static ht_peer_info link_of(struct pipe_node *n)
 {
-    ht_peer_info info = {0};
+    ht_peer_info info = {};
 
     ht_peer_each(n->node, note, &info);
     return info;
@@ -191,7 +189,7 @@ TEST(test_nothing_is_lost_for_many_full_mailboxes)
 {
     enum { SLOW = 24, OUTBOX = 400000, BYTES = 2000 };
     static const ht_behavior behavior = {.handle = count_own};
-    struct counter counters[SLOW] = {0};
+    struct counter counters[SLOW] = {};
     uint32_t accepted[SLOW], total = 0;
 
     start(&(struct pipe_opts){.outbox_bytes_max = OUTBOX});
@@ -252,17 +250,15 @@ static void run_crowd(const ht_behavior *behavior)
     pipe_settle(w);
 }
 
-static ht_err pour(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err pour(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     while (cast_one(2000) == HT_OK) {
     }
     return HT_OK;
 }
 
-static ht_err get_stuck(ht_actor *self, void *arg)
+static ht_err get_stuck(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_hold(self, true);
 }
 
@@ -299,11 +295,10 @@ TEST(test_a_crowd_and_stuck_actors_do_not_block_the_link)
     pipe_free(w);
 }
 
-static ht_err cast_and_wait(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err cast_and_wait(ht_actor *, const ht_msg *, ht_call)
 {
     static const char data[10000];
 
-    (void)self, (void)msg, (void)call;
     while (ht_cast_wait(a->node, &(ht_dest){.ref = to_b}, "", data,
                         sizeof data) == HT_OK) {
     }
@@ -324,11 +319,10 @@ TEST(test_a_crowd_that_waits_for_a_full_outbox_borrows_little)
     pipe_free(w);
 }
 
-static ht_err cast_within_a_second(ht_actor *self, void *result)
+static ht_err cast_within_a_second(ht_actor *, void *result)
 {
     static const char data[10000];
 
-    (void)self;
     while (ht_cast(a->node, to_b, "", data, sizeof data) == HT_OK) {
     }
     *(ht_err *)result =
@@ -445,7 +439,7 @@ TEST(test_a_wait_ends_although_the_mailbox_is_full)
 /* The news of an actor's end comes after what it has sent. */
 TEST(test_an_end_does_not_overtake)
 {
-    struct probe sender = {0};
+    struct probe sender = {};
 
     start(NULL);
     CHECK_OK(probe_spawn(a, "sender", false, &sender));
@@ -471,7 +465,7 @@ TEST(test_an_end_does_not_overtake)
 
 static unsigned cast_until_refused(void)
 {
-    char variant[200] = {0};
+    char variant[200] = {};
     unsigned accepted = 0;
 
     memset(variant, 'v', sizeof variant - 1);

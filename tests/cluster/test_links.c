@@ -61,8 +61,8 @@ TEST(test_connect)
     struct pipe_world *w = pipe_new(1);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct probe watcher = {0};
-    struct result r = {0};
+    struct probe watcher = {};
+    struct result r = {};
 
     CHECK_OK(probe_spawn(b, NULL, false, &watcher));
     CHECK_OK(probe_watch_nodes(b, &watcher));
@@ -109,7 +109,7 @@ TEST(test_simultaneous_dials_leave_one_link)
         struct pipe_world *w = pipe_new(3 + latency);
         struct pipe_node *a = pipe_start(w, "a", NULL);
         struct pipe_node *b = pipe_start(w, "b", NULL);
-        struct result ra = {0}, rb = {0};
+        struct result ra = {}, rb = {};
 
         pipe_set_latency(w, latency);
         CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &ra));
@@ -152,7 +152,7 @@ static void second_way(bool a_first, bool a_second)
     struct pipe_world *w = pipe_new(a_first ? 90 : 91);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct probe pa = {0}, pb = {0};
+    struct probe pa = {}, pb = {};
     struct result r[2] = {{0}};
     ht_ref to_b;
 
@@ -231,7 +231,7 @@ TEST(test_refused_connection_ends_with_its_reason)
 {
     struct pipe_world *w = pipe_new(10);
     struct pipe_node *a = pipe_start(w, "a", NULL);
-    struct result r = {0};
+    struct result r = {};
 
     CHECK_OK(pipe_connect(a, "nobody:1", NULL, false, on_result, &r));
     pipe_run(w, 10000);
@@ -247,7 +247,7 @@ TEST(test_wrong_cookie_is_refused)
     struct pipe_world *w = pipe_new(11);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", &opts);
-    struct result r = {0};
+    struct result r = {};
 
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r));
     pipe_settle(w);
@@ -260,7 +260,7 @@ TEST(test_wrong_name_is_refused)
 {
     struct pipe_world *w = pipe_new(12);
     struct pipe_node *a = pipe_start(w, "a", NULL);
-    struct result r = {0};
+    struct result r = {};
 
     pipe_start(w, "b", NULL);
     CHECK_OK(pipe_connect(a, "b:1", "c@test", false, on_result, &r));
@@ -273,7 +273,7 @@ TEST(test_dialling_oneself_is_refused)
 {
     struct pipe_world *w = pipe_new(13);
     struct pipe_node *a = pipe_start(w, "a", NULL);
-    struct result r = {0};
+    struct result r = {};
 
     CHECK_OK(pipe_connect(a, "a:1", NULL, false, on_result, &r));
     pipe_settle(w);
@@ -298,7 +298,7 @@ TEST(test_dialling_a_peer_that_has_dialled_us_succeeds_immediately)
         struct pipe_world *w = pipe_new(40 + i);
         struct pipe_node *a = pipe_start(w, "a", NULL);
         struct pipe_node *b = pipe_start(w, "b", &alias);
-        struct result r = {0};
+        struct result r = {};
 
         CHECK_OK(hti_cluster_set_connection_string(b->cluster, "b:1"));
         pipe_set_latency(w, i);
@@ -377,7 +377,7 @@ TEST(test_once_is_not_redialled)
     struct pipe_world *w = pipe_new(16);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct result r = {0};
+    struct result r = {};
 
     CHECK_OK(pipe_connect(a, "b:1", NULL, true, on_result, &r));
     pipe_settle(w);
@@ -433,7 +433,7 @@ TEST(test_new_incarnation_replaces_a_half_dead_one)
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *old = pipe_start(w, "b", NULL);
     struct pipe_node *b;
-    struct probe watcher = {0};
+    struct probe watcher = {};
     uint64_t handle;
 
     CHECK_OK(probe_spawn(a, NULL, false, &watcher));
@@ -451,7 +451,7 @@ TEST(test_new_incarnation_replaces_a_half_dead_one)
     CHECK(watcher.node_reason == HT_OK || watcher.node_reason == HT_ENODEDOWN);
     /* Two nodes with one name do not take turns: the older is refused. */
     {
-        struct result r = {0};
+        struct result r = {};
 
         CHECK_OK(pipe_connect(old, "a:1", NULL, true, on_result, &r));
         pipe_run(w, 20000);
@@ -465,7 +465,7 @@ TEST(test_events_say_who_is_hidden)
 {
     struct pipe_world *w = pipe_new(20);
     struct pipe_node *a = pipe_start(w, "a", NULL);
-    struct probe watcher = {0};
+    struct probe watcher = {};
 
     CHECK_OK(probe_spawn(a, NULL, false, &watcher));
     CHECK_OK(probe_watch_nodes(a, &watcher));
@@ -493,7 +493,7 @@ TEST(test_hidden_client_leaves_nothing)
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *cli = pipe_start(w, "cli", &hidden);
     struct pipe_node *c = pipe_start(w, "c", &transitive);
-    struct probe server = {0}, named = {0};
+    struct probe server = {}, named = {};
     ht_ref ref;
 
     CHECK_OK(probe_spawn(a, "server", false, &server));
@@ -560,7 +560,7 @@ TEST(test_stop_ends_every_link)
     struct pipe_world *w = pipe_new(23);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct result r = {0};
+    struct result r = {};
 
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
@@ -580,7 +580,7 @@ TEST(test_stop_answers_a_pending_connect)
 {
     struct pipe_world *w = pipe_new(24);
     struct pipe_node *a = pipe_start(w, "a", NULL);
-    struct result r = {0};
+    struct result r = {};
 
     pipe_set_latency(w, 50);
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r));
@@ -596,7 +596,7 @@ TEST(test_refs_as_text)
     struct pipe_world *w = pipe_new(25);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct probe server = {0};
+    struct probe server = {};
     char text[300], other[300];
     ht_ref ref, back;
 

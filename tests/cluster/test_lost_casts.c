@@ -17,7 +17,7 @@ static void start(struct pipe_opts b_opts)
     w = pipe_new(1);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", &b_opts);
-    sink = (struct probe){0};
+    sink = (struct probe){};
     CHECK_OK(probe_spawn(b, "sink", false, &sink));
     CHECK_OK(pipe_connect(b, "a:1", NULL, false, NULL, NULL));
     pipe_settle(w);
@@ -25,11 +25,10 @@ static void start(struct pipe_opts b_opts)
     transcript_start(a->node);
     transcript_start(b->node);
 }
-#define USUAL ((struct pipe_opts){0})
+#define USUAL ((struct pipe_opts){})
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     pipe_free(w);
     return 0;
 }
@@ -133,11 +132,10 @@ TEST(test_a_stop_warns_of_the_casts_that_still_wait_for_a_full_receiver)
 
 /* ---- a slow link -------------------------------------------------------- */
 
-static ht_err cast_backlog(ht_actor *self, struct probe *probe, void *arg)
+static ht_err cast_backlog(ht_actor *, struct probe *probe, void *)
 {
     static const char payload[4000];
 
-    (void)self, (void)arg;
     for (unsigned i = 0; i < QUEUED; i++) {
         CHECK_OK(
             ht_cast(probe->node, to_sink, "Save", payload, sizeof(payload)));

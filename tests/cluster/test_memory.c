@@ -14,7 +14,7 @@ static bool connect_with_failure(long nth)
     struct pipe_world *w = pipe_new(51);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
-    struct probe pa = {0}, pb = {0};
+    struct probe pa = {}, pb = {};
     unsigned ready = 0;
     ht_ref refs[2];
 

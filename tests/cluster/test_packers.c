@@ -24,9 +24,8 @@ static struct hti_packer *packers;
 static _Atomic uint64_t counted;
 static unsigned sent, oldest, added, passes;
 
-static void on_busy(void *arg)
+static void on_busy(void *)
 {
-    (void)arg;
 }
 
 static void start(size_t bytes_max)
@@ -147,7 +146,7 @@ static size_t check_frame(const uint8_t *bytes)
 /* Returns the length of the next block, or 0. */
 static size_t pop(void)
 {
-    struct hti_window window = {0};
+    struct hti_window window = {};
     struct hti_slice slice;
 
     if (!hti_outbox_pop(outbox, &slice)) {
@@ -290,11 +289,10 @@ TEST(test_a_bundle_without_memory_refuses_only_its_first_cast)
 
 /* ---- full mailboxes ----------------------------------------------------- */
 
-static bool check_mailbox(void *arg, struct hti_frame *frame)
+static bool check_mailbox(void *, struct hti_frame *frame)
 {
     const struct hti_wire_cast wire = wire_of(oldest);
 
-    (void)arg;
     CHECK(!hti_is_bundle(frame) && frame->to == mailbox_of(&wire));
     return false;
 }

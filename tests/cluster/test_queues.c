@@ -215,7 +215,7 @@ TEST(test_pairs_stay_in_order_whichever_allocation_fails)
 
     for (unsigned fails = 1; fails < PAIRS + 5; fails++) {
         struct hti_frame *frames[2 * PAIRS];
-        uint32_t got[PAIRS] = {0};
+        uint32_t got[PAIRS] = {};
         struct hti_queues q;
         struct popped p;
 

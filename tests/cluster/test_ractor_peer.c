@@ -140,7 +140,7 @@ TEST(test_sync_in_order)
 
 TEST(test_calls_in)
 {
-    struct probe secret = {0};
+    struct probe secret = {};
 
     start();
     CHECK_OK(probe_spawn(a, NULL, false, &secret));

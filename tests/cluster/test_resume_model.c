@@ -300,9 +300,8 @@ static void take(struct model *m, struct world *w, struct conn *c, int side)
 /* Each returns false if it cannot happen in this world. */
 
 static bool
-dial(const struct model *m, struct world *w, struct conn *c, int side)
+dial(const struct model *, struct world *w, struct conn *c, int side)
 {
-    (void)m;
     if (c != &w->conns[w->used]) {
         return false;
     }

@@ -24,7 +24,7 @@ start(const char *name, enum who who, struct pipe_opts opts)
     opts.hidden = who == CLIENT;
     return pipe_start(w, name, &opts);
 }
-#define USUAL ((struct pipe_opts){0})
+#define USUAL ((struct pipe_opts){})
 
 /* Begins a new world with the member a. */
 static void begin(struct pipe_opts opts)
@@ -34,9 +34,8 @@ static void begin(struct pipe_opts opts)
     a = start("a", MEMBER, opts);
 }
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     pipe_free(w);
     w = NULL;
     return 0;
@@ -130,9 +129,8 @@ TEST(test_a_role_cannot_take_the_instance_id_of_another_node)
 
 /* ---- rights ------------------------------------------------------------- */
 
-static bool has_any_link(void *arg)
+static bool has_any_link(void *)
 {
-    (void)arg;
     return !TAILQ_EMPTY(&a->cluster->links);
 }
 
@@ -169,10 +167,8 @@ static void allow_role(const char *target)
 
 static unsigned restricted_casts;
 
-static ht_err count_restricted(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count_restricted(ht_actor *, const ht_msg *msg, ht_call)
 {
-    (void)self;
-    (void)call;
     restricted_casts += (ht_msg_restriction(msg) & HT_RESTRICT_ADMIN) != 0;
     return HT_OK;
 }
@@ -250,10 +246,8 @@ TEST(test_a_broadcast_of_a_role_has_the_restriction_of_its_link)
 
 static const char *noted;
 
-static ht_err note_vouching(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err note_vouching(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     noted = ht_is_vouched(self) ? "vouched" : "plain";
     return HT_OK;
 }

@@ -24,8 +24,7 @@ static void check_limits(uint64_t seed, uint32_t frame_max)
     struct pipe_node *small = pipe_start(
         w, "small",
         &(struct pipe_opts){.frame_max = frame_max, .message_max = LIMIT});
-    struct probe sink = {0}, system_sink = {0}, source = {0},
-                 system_source = {0};
+    struct probe sink = {}, system_sink = {}, source = {}, system_source = {};
 
     pipe_set_latency(w, seed);
     CHECK_OK(probe_spawn(small, "sink", false, &sink));

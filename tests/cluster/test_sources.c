@@ -10,11 +10,10 @@ struct result {
     ht_err err;
 };
 
-static void on_result(void *arg, ht_err err, const char *text)
+static void on_result(void *arg, ht_err err, const char *)
 {
     struct result *r = arg;
 
-    (void)text;
     r->count++;
     r->err = err;
 }
@@ -39,7 +38,7 @@ static void on_peer(const ht_peer_info *info, void *arg)
 
 static struct view see(const struct pipe_node *node)
 {
-    struct view v = {0};
+    struct view v = {};
 
     ht_peer_each(node->node, on_peer, &v);
     return v;
@@ -109,8 +108,8 @@ static void two_addresses(bool encrypted)
     struct pipe_opts opts = {.any_peer = true};
     struct pipe_world *w = pipe_new(20);
     struct pipe_node *a = pipe_start(w, "a", &opts);
-    struct probe probe = {0};
-    struct result r = {0};
+    struct probe probe = {};
+    struct result r = {};
 
     start(w, "b");
     if (encrypted) {
@@ -207,7 +206,7 @@ TEST(test_disconnect)
 {
     struct pipe_world *w = pipe_new(50);
     struct pipe_node *a = start(w, "a");
-    struct result r = {0};
+    struct result r = {};
 
     start(w, "b");
     start(w, "c");

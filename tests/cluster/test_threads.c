@@ -25,7 +25,7 @@ static void count_peers(const ht_peer_info *info, void *arg)
 static void *hammer(void *arg)
 {
     struct hammer *h = arg;
-    char data[300] = {0};
+    char data[300] = {};
     char text[300];
     size_t seen = 0;
 
@@ -77,7 +77,7 @@ TEST(test_sending_while_links_come_and_go)
     struct pipe_node *b = pipe_start(w, "b", NULL);
     pthread_t threads[THREADS];
     struct hammer h = {.node = a->node};
-    struct probe pb = {0};
+    struct probe pb = {};
 
     CHECK_OK(probe_spawn(b, NULL, false, &pb));
     CHECK_OK(ht_group_join(b->node, NULL, "g", pb.ref));

@@ -117,7 +117,7 @@ TEST(test_pauses_do_not_count)
 /* The peer reads twice a second, and acknowledges all that it finds at once. */
 TEST(test_a_window_that_is_emptied_at_once_grows)
 {
-    struct hti_window w = {0};
+    struct hti_window w = {};
     uint64_t written = 0;
 
     for (uint64_t i = 1; i <= 20; i++) {
@@ -134,7 +134,7 @@ TEST(test_a_window_that_is_emptied_at_once_grows)
 /* Such a line is thin, although some acknowledgements come together. */
 TEST(test_bursts_of_acknowledgements_do_not_hide_a_slow_link)
 {
-    struct hti_window w = {0};
+    struct hti_window w = {};
     uint64_t acked = 0;
 
     for (uint64_t i = 1; i <= 100; i++) {

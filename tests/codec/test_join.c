@@ -70,7 +70,7 @@ TEST(test_elements_stay_apart_but_their_fields_are_merged)
 static struct hti_bytes chains(unsigned depth)
 {
     uint8_t chain[400], *end = chain + sizeof(chain), *start = end - 2;
-    struct hti_bytes all = {0};
+    struct hti_bytes all = {};
 
     memcpy(start, NUMBERS "\2", 2);
     while (--depth > 0) {

@@ -26,12 +26,11 @@ static void init_partly(ProtobufCMessage *message)
     all->pick_int32 = 0;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     Every3__All all = EVERY3__ALL__INIT;
     uint8_t value = 'x';
 
-    (void)state;
     type = every3__all__descriptor;
     type.message_init = init_partly;
     all.pick_case = EVERY3__ALL__PICK_PICK_BYTES;
@@ -48,15 +47,13 @@ static void check_value(const Every3__All *all)
     assert_int_equal(all->pick_bytes.data[0], 'x');
 }
 
-static void *alloc_dirty(void *arg, size_t size)
+static void *alloc_dirty(void *, size_t size)
 {
-    (void)arg;
     return memset(malloc(size), GARBAGE, size);
 }
 
-static void free_dirty(void *arg, void *block)
+static void free_dirty(void *, void *block)
 {
-    (void)arg;
     free(block);
 }
 

@@ -17,9 +17,8 @@
 static ht_node *node;
 static ht_actor *self;
 
-static ht_err tell_vouched(ht_actor *judge, const ht_msg *msg, ht_call call)
+static ht_err tell_vouched(ht_actor *judge, const ht_msg *, ht_call call)
 {
-    (void)msg;
     ht_reply_ok(judge, call, ht_is_vouched(judge) ? "y" : "n", 1);
     return HT_OK;
 }

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-static ht_err typed_init(ht_actor *self, void *arg)
+static ht_err typed_init(ht_actor *self, void *)
 {
     const ProtobufCMessageDescriptor *type =
         &hardtack__kv__get_request__descriptor;
@@ -19,15 +19,13 @@ static ht_err typed_init(ht_actor *self, void *arg)
     Hardtack__Kv__GetRequest *request = (void *)ht_read_message(&in, type);
     bool fits = ht_read_end(&in) == HT_OK && strcmp(request->key, "rum") == 0;
 
-    (void)arg;
     protobuf_c_message_free_unpacked((ProtobufCMessage *)request, NULL);
     ht_spawn_expect(self, type);
     return fits ? HT_OK : HT_EARGS;
 }
 
-static ht_err clerk_init(ht_actor *self, void *arg)
+static ht_err clerk_init(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_group_join(ht_actor_node(self), NULL, "clerks", ht_self(self));
 }
 

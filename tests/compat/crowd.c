@@ -5,20 +5,18 @@
 
 #include "placement.h"
 
-static ht_err take(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err take(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return call.id != 0 ? ht_reply_ok(self, call, NULL, 0)
                         : ht_sleep(self, 500);
 }
 
-static ht_err feed(ht_actor *self, void *node)
+static ht_err feed(ht_actor *, void *node)
 {
     static const char news[16];
     const ht_dest all = {
         .group = "all", .all = true, .timeout_ms = HT_INFINITE};
 
-    (void)self;
     for (;;) {
         MUST(!ht_cast_wait(node, &all, "News", news, sizeof news));
     }

@@ -10,9 +10,8 @@ enum { OFFLINE = 64, HEALTHY = 40 };
 
 static ht_ref offline[OFFLINE], healthy[HEALTHY];
 
-static ht_err wait_for_device(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err wait_for_device(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     if (call.id == 0) {
         return ht_sleep(self, 600);
     }
@@ -22,11 +21,10 @@ static ht_err wait_for_device(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void count(ht_actor *self, const ht_reply *reply, void *sort)
+static void count(ht_actor *, const ht_reply *reply, void *sort)
 {
     static int ended, refused;
 
-    (void)self;
     refused += sort == healthy && reply->err == HT_EOVERLOAD;
     if (sort == healthy && ++ended == HEALTHY) {
         end_with(refused, "refused");

@@ -25,11 +25,10 @@ static long computed_ns(void)
     return time.tv_sec * 1000000000 + time.tv_nsec;
 }
 
-static ht_err move(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err move(ht_actor *, const ht_msg *, ht_call)
 {
     long end_ns = computed_ns() + MOVE_NS;
 
-    (void)self, (void)msg, (void)call;
     while (computed_ns() < end_ns) {
     }
     handled++;

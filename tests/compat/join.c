@@ -5,7 +5,7 @@
 
 int main(int argc, char **argv)
 {
-    static const ht_behavior user = {0};
+    static const ht_behavior user = {};
     ht_node *server = start("server", argv[1], argv[argc - 1]);
     bool has_joined = false;
     char name[32];

@@ -22,9 +22,8 @@ static ht_node *start(const char *name, const char *cookie)
     return node;
 }
 
-static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err handle(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     ht_reply_ok(self, call, NULL, 0);
     return HT_OK;
 }

@@ -9,24 +9,21 @@
 
 enum { PAIRS = 20, CHILDREN = 2 * PAIRS + 5 };
 
-static void close_file(ht_actor *self, const ht_exit *why)
+static void close_file(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     *(_Atomic bool *)ht_state(self) = true;
 }
 
-static void save(ht_actor *self, const ht_exit *why)
+static void save(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     usleep(30000);
     if (!*(_Atomic bool *)ht_state(self)) {
         fputs("a session is saved\n", stderr);
     }
 }
 
-static void hang_up(ht_actor *self, const ht_exit *why)
+static void hang_up(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     sleep(1);
 }
 

@@ -7,18 +7,16 @@
 
 static ht_ref writer;
 
-static ht_err write_tile(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err write_tile(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     return HT_OK;
 }
 
-static ht_err render(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err render(ht_actor *self, const ht_msg *, ht_call)
 {
     static const char tile[65536];
     static int jobs, accepted;
 
-    (void)msg, (void)call;
     usleep(100);
     accepted +=
         !ht_cast(ht_actor_node(self), writer, "Tile", tile, sizeof tile);

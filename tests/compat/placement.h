@@ -41,9 +41,8 @@ static inline ht_ref spawn(ht_node *node, ht_actor_spec spec)
     return ref;
 }
 
-static inline ht_err block(ht_actor *self, const ht_msg *msg, ht_call call)
+static inline ht_err block(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     usleep(50000);
     (void)!ht_cast(ht_actor_node(self), ht_self(self), "Next", NULL, 0);
     return HT_OK;

@@ -25,11 +25,8 @@ struct tally {
     unsigned long long sum;
 };
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
@@ -66,7 +63,7 @@ static void count_room(const char *scope,
 
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    struct tally tally = {0};
+    struct tally tally = {};
     char text[80];
 
     churns = strcmp(ht_msg_variant(msg), "Churn") == 0;
@@ -87,7 +84,7 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static ht_err init(ht_actor *self, void *arg)
 {
-    return ht_timer_start(self, 2, 2, arg, &(ht_timer_id){0});
+    return ht_timer_start(self, 2, 2, arg, &(ht_timer_id){});
 }
 
 static ht_err churn(ht_actor *self, const ht_event *event)

@@ -5,9 +5,8 @@
 
 #include "placement.h"
 
-static ht_err take(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err take(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     return ht_sleep(self, 100);
 }
 

@@ -11,15 +11,13 @@
 
 static unsigned handled, accepted;
 
-static ht_err join(ht_actor *self, void *arg)
+static ht_err join(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_group_join(ht_actor_node(self), NULL, "workers", ht_self(self));
 }
 
-static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err work(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     if (++handled == 100) {
         fputs("the traffic flows\n", stderr);
     }
@@ -28,9 +26,8 @@ static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
 
 /* The delay widens the time in which a sender that still sees the worker would
  * lose its jobs. */
-static void end_slowly(ht_actor *self, const ht_exit *why)
+static void end_slowly(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     usleep(100000);
     fprintf(stderr, "handled %u jobs\n", handled);
 }
@@ -40,11 +37,10 @@ static ht_err start_timer(ht_actor *self, void *arg)
     return ht_timer_start(self, 1, 1, arg, NULL);
 }
 
-static ht_err send_jobs(ht_actor *self, const ht_event *event)
+static ht_err send_jobs(ht_actor *self, const ht_event *)
 {
     static const ht_dest to[] = {{.name = "worker"}, {.group = "workers"}};
 
-    (void)event;
     for (size_t i = 0; i < 2; i++) {
         accepted +=
             ht_cast_to(ht_actor_node(self), &to[i], "Job", NULL, 0) == HT_OK;
@@ -52,9 +48,8 @@ static ht_err send_jobs(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void report(ht_actor *self, const ht_exit *why)
+static void report(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     fprintf(stderr, "sent %u jobs\n", accepted);
 }
 

@@ -9,15 +9,13 @@
 
 #define CHILDREN 401
 
-static void flush(ht_actor *self, const ht_exit *why)
+static void flush(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     fputs("the journal has ended\n", stderr);
 }
 
-static void hang_up(ht_actor *self, const ht_exit *why)
+static void hang_up(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     usleep(100000);
     fputs("a socket has ended\n", stderr);
 }
@@ -29,23 +27,21 @@ static ht_err supervise(ht_node *node, const ht_child_spec *all, size_t count)
     return ht_supervisor_start(node, &spec, NULL);
 }
 
-static ht_err open_socket(ht_actor *self, void *arg)
+static ht_err open_socket(ht_actor *self, void *)
 {
     static const ht_behavior socket = {.terminate = hang_up};
     const ht_child_spec child = {.id = "socket", .actor.behavior = &socket};
 
-    (void)arg;
     return supervise(ht_actor_node(self), &child, 1);
 }
 
-static ht_err start(ht_node *node, const char *args)
+static ht_err start(ht_node *node, const char *)
 {
     static const ht_behavior journal = {.terminate = flush};
     static const ht_behavior client = {.init = open_socket};
     static ht_child_spec children[CHILDREN];
     static char ids[CHILDREN][12];
 
-    (void)args;
     for (int i = 0; i < CHILDREN; i++) {
         snprintf(ids[i], sizeof ids[i], "%d", i);
         children[i].id = ids[i];

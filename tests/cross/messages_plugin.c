@@ -37,20 +37,15 @@ static void in_new_thread(void (*work)(void))
     pthread_mutex_unlock(&thread_lock);
 }
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_ENOVARIANT;
 }
 
 /* An actor's end joins the last thread, which uses the node.  A plugin's stop
  * would be too late, because it runs after the node was freed. */
-static void join_at_end(ht_actor *self, const ht_exit *why)
+static void join_at_end(ht_actor *, const ht_exit *)
 {
-    (void)self;
-    (void)why;
     pthread_mutex_lock(&thread_lock);
     join_thread();
     pthread_mutex_unlock(&thread_lock);

@@ -92,19 +92,17 @@ static ht_err answer_put(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static ht_err enter(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err enter(ht_actor *, const ht_msg *msg, ht_call)
 {
-    (void)self, (void)call;
     jobs[job_of(msg).id].done++;
     return HT_OK;
 }
 
-static void on_added(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_added(ht_actor *, const ht_reply *reply, void *arg)
 {
     uint32_t id = (uint32_t)(uintptr_t)arg;
     uint64_t ms = stops_now_ms() - jobs[id].asked_ms;
 
-    (void)self;
     if (reply->err == HT_OK && *(const char *)reply->data == 'a') {
         stops_accept(id);
     }
@@ -147,12 +145,11 @@ static uint32_t pause_ms(void)
                                                      : JOB_MS / 10;
 }
 
-static ht_err tick(ht_actor *self, const ht_event *event)
+static ht_err tick(ht_actor *self, const ht_event *)
 {
     static unsigned seed = 1;
     uint32_t ms = pause_ms();
 
-    (void)event;
     if (is_calling && pending < PENDING_MAX &&
         asked < (IS(traffic, "none") ? 10 : JOBS_MAX)) {
         ask(self);
@@ -161,9 +158,8 @@ static ht_err tick(ht_actor *self, const ht_event *event)
                           NULL);
 }
 
-static void ignore_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore_reply(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 static bool has_bystander(void)
@@ -171,11 +167,10 @@ static bool has_bystander(void)
     return IS(extra, "poll") || IS(extra, "errand") || IS(extra, "busy");
 }
 
-static ht_err begin_calling(ht_actor *self, void *arg)
+static ht_err begin_calling(ht_actor *self, void *)
 {
     ht_dest bystander = {.node = "a@h", .name = "bystander"};
 
-    (void)arg;
     if (IS(extra, "poll")) {
         bystander.timeout_ms = HT_INFINITE;
         MUST(ht_ask_async(self, &bystander, "Poll", NULL, 0, ignore_reply, NULL,
@@ -424,9 +419,8 @@ static void *conduct(void *arg)
 
 /* ---- the node that stops ------------------------------------------------ */
 
-static ht_err on_start(ht_node *node, const ht_config_file *file, void **ret)
+static ht_err on_start(ht_node *node, const ht_config_file *, void **)
 {
-    (void)file, (void)ret;
     if (is_inside) {
         pipeline_start(node);
     }

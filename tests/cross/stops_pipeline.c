@@ -75,9 +75,8 @@ static void close_job(ht_actor *self, struct job *job)
     }
 }
 
-static void on_reported(ht_actor *self, const ht_reply *reply, void *job)
+static void on_reported(ht_actor *self, const ht_reply *, void *job)
 {
-    (void)reply;
     close_job(self, job);
 }
 
@@ -119,9 +118,8 @@ static void on_answered(ht_actor *self, const ht_reply *reply, void *job)
     report(self, job, reply->err);
 }
 
-static void on_stored(ht_actor *self, ht_err err, uint64_t revision, void *job)
+static void on_stored(ht_actor *self, ht_err err, uint64_t, void *job)
 {
-    (void)revision;
     report(self, job, err);
 }
 
@@ -204,14 +202,13 @@ static ht_actor_spec worker_spec(const char *name, bool link)
 /* ---- the front ---------------------------------------------------------- */
 
 /* The state is the address of the worker. */
-static ht_err open_front(ht_actor *self, void *arg)
+static ht_err open_front(ht_actor *self, void *)
 {
     ht_node *node = ht_actor_node(self);
     ht_actor_spec spec = worker_spec(NULL, IS(worker, "linked"));
     ht_pool_spec pool = {.worker = spec, .workers = 2};
     ht_dest *to = calloc(1, sizeof(*to));
 
-    (void)arg;
     if (to == NULL) {
         return HT_ENOMEM;
     }
@@ -232,9 +229,8 @@ static ht_err open_front(ht_actor *self, void *arg)
                : HT_OK;
 }
 
-static void close_front(ht_actor *self, const ht_exit *why)
+static void close_front(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     free(ht_state(self));
 }
 
@@ -344,17 +340,15 @@ void pipeline_start(ht_node *node)
     }
 }
 
-static void ignore_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore_reply(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 /* It never answers a call. */
-static ht_err stand_by(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err stand_by(ht_actor *self, const ht_msg *, ht_call)
 {
     const uint32_t ms = ENDLESS_MS;
 
-    (void)msg, (void)call;
     if (IS(extra, "errand")) {
         return ht_ask_async(self, &database, "Put", &ms, sizeof(ms),
                             ignore_reply, NULL, NULL);

@@ -143,9 +143,8 @@ static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 /* The pause gives whatever does not wait for this end the time to overtake it.
  */
-static void child_end(ht_actor *self, const ht_exit *why)
+static void child_end(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     (void)usleep(20000);
     trace("-", ht_state(self));
 }

@@ -33,9 +33,8 @@ static inline void start(unsigned nodes)
     world_start();
 }
 
-static inline int finish(void **state)
+static inline int finish(void **)
 {
-    (void)state;
     for (size_t i = 0; i < calls_count; i++) {
         protobuf_c_message_free_unpacked(calls[i].output, NULL);
     }
@@ -118,11 +117,10 @@ static struct {
 } watched;
 
 static inline void
-note_line(struct sim_node *n, const char *id, const char *text)
+note_line(struct sim_node *, const char *id, const char *text)
 {
     const char *count = strstr(text, " count=");
 
-    (void)n;
     if (strcmp(id, watched.id) == 0 && strstr(text, " count=0") == NULL) {
         watched.lines++;
         watched.events +=

@@ -105,9 +105,8 @@ static struct {
 } load;
 
 /* A call counts if arg is not NULL. */
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *arg)
 {
-    (void)self;
     load.answered += arg != NULL && reply->err == HT_OK;
     load.refused += reply->err == HT_EOVERLOAD;
 }

@@ -38,7 +38,7 @@ static void hear(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct hti_address address;
-    struct hti_list list = {0};
+    struct hti_list list = {};
     const char *at, *why;
     ht_err err;
 

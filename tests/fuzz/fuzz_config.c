@@ -13,11 +13,8 @@
 #include "node/config/file.h"
 #include "tests/fuzz/fuzz.h"
 
-static void no_difference(void *arg, const char *section, const char *name)
+static void no_difference(void *, const char *, const char *)
 {
-    (void)arg;
-    (void)section;
-    (void)name;
     abort();
 }
 

@@ -319,7 +319,7 @@ static bool is_body_refused(const struct hti_envelope *e)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct traits t = {0};
+    struct traits t = {};
     struct hti_envelope ours;
     ht_err err = hti_envelope_decode(data, size, &ours);
     Hardtack__Wire__NetworkMessage *theirs =

@@ -232,7 +232,7 @@ static void start(void)
     require(probe_spawn(c, NULL, false, &secret) == HT_OK);
     require(probe_watch_nodes(c, &secret) == HT_OK);
     listen_to_node();
-    make_body((uint8_t[3]){0});
+    make_body((uint8_t[3]){});
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

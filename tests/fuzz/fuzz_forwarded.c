@@ -31,7 +31,7 @@ static enum gw_forwarded read_headers(const struct gw_proxies *proxies,
 {
     char *copies[] = {strdup(forwarded), strdup(x_forwarded_for)};
     const char *const values[] = {copies[0], copies[1]};
-    struct sockaddr_storage client = {0};
+    struct sockaddr_storage client = {};
     enum gw_forwarded is;
 
     require(copies[0] != NULL && copies[1] != NULL);

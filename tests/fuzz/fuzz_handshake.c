@@ -60,32 +60,27 @@ static void on_send(void *arg, const void *frame, size_t len)
 }
 
 static enum hti_admission
-on_name(void *arg, const struct hti_hello *hello, ht_err *ret_why)
+on_name(void *, const struct hti_hello *hello, ht_err *)
 {
-    (void)arg;
-    (void)ret_why;
     MUST(hello->name[0] != '\0' && hello->name[HTI_NAME_BYTES_MAX] == '\0');
     return hello->connection_id == 3   ? HTI_ADMISSION_NOT_OK
            : hello->connection_id == 2 ? HTI_ADMISSION_OK_SIMULTANEOUS
                                        : HTI_ADMISSION_OK;
 }
 
-static ht_err check_peer(void *arg, const struct hti_hello *hello)
+static ht_err check_peer(void *, const struct hti_hello *hello)
 {
-    (void)arg;
     return hello->name[0] == '!' ? HT_EAUTH : HT_OK;
 }
 
-static ht_err check_challenge(void *arg, uint32_t challenge, bool issued)
+static ht_err check_challenge(void *, uint32_t challenge, bool issued)
 {
-    (void)arg;
     return !issued && challenge == 7 ? HT_EAUTH : HT_OK;
 }
 
 static ht_err
-on_resume(void *arg, const struct hti_hello *hello, struct hti_resume *ret_own)
+on_resume(void *, const struct hti_hello *hello, struct hti_resume *ret_own)
 {
-    (void)arg;
     MUST(hello->hardtack);
     ret_own->generation = 1;
     ret_own->received = hello->resume.received;
@@ -109,11 +104,9 @@ static void on_ready(void *arg)
     MUST(((struct peer *)arg)->opens == 1);
 }
 
-static void on_message(void *arg,
-                       const struct hti_envelope *envelope,
-                       struct hti_buf *owner)
+static void
+on_message(void *arg, const struct hti_envelope *envelope, struct hti_buf *)
 {
-    (void)owner;
     MUST(((struct peer *)arg)->opens == 1);
     MUST(envelope->kind == HTI_ENVELOPE_CAST ||
          envelope->kind == HTI_ENVELOPE_CALL ||
@@ -126,16 +119,14 @@ static void on_control(void *arg, const Hardtack__Wire__ControlMessage *m)
     MUST(m->msg_case != HARDTACK__WIRE__CONTROL_MESSAGE__MSG__NOT_SET);
 }
 
-static void on_extension(void *arg, const Hardtack__Wire__Extension *m)
+static void on_extension(void *arg, const Hardtack__Wire__Extension *)
 {
-    (void)m;
     MUST(((struct peer *)arg)->opens == 1);
     MUST(hti_session_peer(((struct peer *)arg)->session)->hardtack);
 }
 
-static void on_rtt(void *arg, uint64_t rtt_us)
+static void on_rtt(void *, uint64_t rtt_us)
 {
-    (void)arg;
     MUST(rtt_us < UINT64_MAX / 2);
 }
 

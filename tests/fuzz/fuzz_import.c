@@ -48,7 +48,7 @@ static void check_rows(struct data_line *head, const struct data_line *line)
 static void read_all(const void *data, size_t size, struct hti_bytes *seen)
 {
     struct data_lines lines = {.file = fmemopen((void *)data, size, "r")};
-    struct data_line head = {0};
+    struct data_line head = {};
 
     require(lines.file != NULL);
     for (bool more = true; more;) {
@@ -90,7 +90,7 @@ as_on_windows(const uint8_t *data, size_t size, struct hti_bytes *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct hti_bytes seen = {0}, other = {0}, seen_there = {0};
+    struct hti_bytes seen = {}, other = {}, seen_there = {};
 
     if (size == 0) {
         return 0;

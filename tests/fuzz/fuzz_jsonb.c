@@ -42,7 +42,7 @@ static struct htp_shape *known_shape(uint8_t choice)
 
 static void convert(const struct htp_shape *shape, ht_bytes state)
 {
-    struct hti_bytes out = {0};
+    struct hti_bytes out = {};
 
     if (shape != NULL && htp_json_write(shape, state, &out)) {
         json_t *value = json_loadb((const char *)out.data, out.len,

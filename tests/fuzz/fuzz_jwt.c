@@ -53,7 +53,7 @@ static void check_token(const ht_token *token)
 static void try_token(const struct gw_jwks *keys, const char *text)
 {
     uint8_t id[GW_JWK_ID_BYTES];
-    ht_token token = {0};
+    ht_token token = {};
     const char *reason;
     struct gw_jwt jwt;
     bool flag;

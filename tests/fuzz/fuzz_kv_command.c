@@ -12,7 +12,7 @@
 
 static struct hti_bytes snapshot(struct hts_kv *kv)
 {
-    struct hti_bytes all = {0};
+    struct hti_bytes all = {};
     struct hts_kv_cursor *cursor;
     size_t len;
 

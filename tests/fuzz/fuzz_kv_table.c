@@ -15,9 +15,8 @@
 enum { ENDS_REPLY = 1, FAILS = 2, NEGATES = 16 /* and the next three bits */ };
 enum { LENGTH_AT = 5, BYTES_AT, OWN_ID = 16 };
 
-static void on_read(void *reads, ht_err err)
+static void on_read(void *reads, ht_err)
 {
-    (void)err;
     require(--*(int *)reads >= 0);
 }
 

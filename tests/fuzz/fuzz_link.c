@@ -267,7 +267,7 @@ static void (*const steps[])(uint8_t x, uint8_t y) = {
 static void start(void)
 {
     static const char *const names[] = {"victim", "hostile", "third"};
-    static const ht_behavior idle = {0};
+    static const ht_behavior idle = {};
     const ht_actor_spec spec = {.behavior = &idle, .mailbox_messages_max = 4};
 
     w = pipe_new(1);

@@ -26,13 +26,10 @@ struct state {
 static const uint8_t secret[HTI_SECRET_BYTES] = {1};
 
 static void
-send(void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
+send(void *, uint64_t, const char *, const uint8_t *data, size_t len)
 {
     struct hts_wire wire;
 
-    (void)arg;
-    (void)id;
-    (void)node;
     require(hts_wire_decode((ht_bytes){data, len}, &wire) == HT_OK);
 }
 
@@ -47,65 +44,37 @@ static void submit(void *arg, struct hts_job *job)
     }
 }
 
-static void __attribute__((format(printf, 4, 0))) say(void *arg,
-                                                      ht_log_level level,
-                                                      const char *id,
-                                                      const char *format,
-                                                      va_list args)
+static void __attribute__((format(printf, 4, 0)))
+say(void *, ht_log_level, const char *, const char *, va_list)
 {
-    (void)arg;
-    (void)level;
-    (void)id;
-    (void)format;
-    (void)args;
 }
 
 static const struct hts_core_ops ops = {
     .send = send, .submit = submit, .log = say};
 
-static ht_err apply(void *machine,
-                    uint64_t index,
-                    uint64_t time_ms,
-                    ht_bytes command,
-                    ht_bytes *ret_result)
+static ht_err apply(void *, uint64_t, uint64_t, ht_bytes, ht_bytes *)
 {
-    (void)machine;
-    (void)index;
-    (void)time_ms;
-    (void)command;
-    (void)ret_result;
     return HT_OK;
 }
 
-static ht_err snapshot_open(void *machine, void **ret_cursor)
+static ht_err snapshot_open(void *, void **ret_cursor)
 {
-    (void)machine;
     *ret_cursor = NULL;
     return HT_OK;
 }
 
-static ht_err snapshot_read(
-    void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
+static ht_err snapshot_read(void *, void *, void *, size_t, size_t *ret_len)
 {
-    (void)machine;
-    (void)cursor;
-    (void)buf;
-    (void)cap;
     *ret_len = 0;
     return HT_OK;
 }
 
-static void snapshot_close(void *machine, void *cursor)
+static void snapshot_close(void *, void *)
 {
-    (void)machine;
-    (void)cursor;
 }
 
-static ht_err restore(void *machine, ht_raft_restore what, ht_bytes piece)
+static ht_err restore(void *, ht_raft_restore, ht_bytes)
 {
-    (void)machine;
-    (void)what;
-    (void)piece;
     return HT_OK;
 }
 
@@ -164,7 +133,7 @@ static void start(struct state *s)
                                      .trailing_entries = 2,
                                      .piece_bytes = 64,
                                      .seed = 1};
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
 
     s->disk = (struct hts_disk){.ops = &fuzz_disk_ops, .arg = &s->files};
     STAILQ_INIT(&s->log);
@@ -200,7 +169,7 @@ static size_t message(struct state *s, const uint8_t *data, size_t size)
 {
     static const char *const names[] = {"n2@h", "n3@h", "n4@h", "n2@h"};
     struct hts_wire head = {.group = 77, .to = 1};
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     uint64_t from;
     size_t len;
 

@@ -39,7 +39,7 @@ static void put_right(uint8_t *log, size_t len)
 
 static void append_and_reopen(struct hts_disk *disk)
 {
-    struct hts_cache cache = {0};
+    struct hts_cache cache = {};
     struct hts_log_found found;
     struct hts_entry *entry = hts_entry_new(9, HTI_ENTRY_COMMAND, 8);
     struct hts_log *log = NULL;
@@ -63,9 +63,9 @@ static void append_and_reopen(struct hts_disk *disk)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_disk files = {0};
+    struct fuzz_disk files = {};
     struct hts_disk disk = {.ops = &fuzz_disk_ops, .arg = &files};
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
     struct hts_store *store = NULL;
     size_t meta;
     ht_err err;

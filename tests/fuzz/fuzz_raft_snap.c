@@ -84,10 +84,10 @@ write_backup(const struct hts_disk *disk, ht_bytes entries, size_t block)
 
 static void check_restore(const struct hts_disk *from, size_t entries)
 {
-    struct fuzz_disk files = {0};
+    struct fuzz_disk files = {};
     struct hts_disk to = {.ops = &fuzz_disk_ops, .arg = &files};
     struct hts_store *store = NULL;
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
 
     if (hts_raft_restore(NULL, from, NAME, &to, "a@b") != HT_OK ||
         hts_store_open(&to, 0, true, &boot, &store) != HT_OK ||
@@ -101,7 +101,7 @@ static void check_restore(const struct hts_disk *from, size_t entries)
 
 static void check_backup(const struct hts_disk *disk)
 {
-    struct hts_cache log = {0};
+    struct hts_cache log = {};
     ht_err err = hts_backup_read(disk, NAME, NULL, NULL, &log);
 
     if (err == HT_OK) {
@@ -114,9 +114,9 @@ static void check_backup(const struct hts_disk *disk)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_disk files = {0};
+    struct fuzz_disk files = {};
     struct hts_disk disk = {.ops = &fuzz_disk_ops, .arg = &files};
-    struct hts_snap_info info = {0};
+    struct hts_snap_info info = {};
     ht_err err;
 
     if (size < 1) {

@@ -15,7 +15,7 @@ static bool has_flags(const struct hts_wire *wire)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     struct hts_wire wire;
 
     if (hts_wire_decode((ht_bytes){data, size}, &wire) != HT_OK) {

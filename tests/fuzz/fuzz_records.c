@@ -18,9 +18,8 @@ static struct hti_child_process *process, *before;
 static ht_ref near, far; /* actors of the parent and of the other node */
 static const uint8_t zeros[8192];
 
-static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 /* It answers half of the calls, and calls the subprocess in turn. */
@@ -130,19 +129,16 @@ static void send_carry(const uint8_t *x)
         (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
 }
 
-static void nothing(void *arg)
+static void nothing(void *)
 {
-    (void)arg;
 }
 
-static void on_promoted(void *arg, bool may_roll_back)
+static void on_promoted(void *, bool)
 {
-    (void)arg, (void)may_roll_back;
 }
 
-static void on_broken(void *arg, ht_err err, const char *why)
+static void on_broken(void *, ht_err err, const char *why)
 {
-    (void)arg;
     require(err != HT_OK && why[0] != '\0');
 }
 
@@ -218,7 +214,7 @@ static struct pipe_node *start(const char *name)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    ht_actor_info info = {0};
+    ht_actor_info info = {};
 
     w = pipe_new(1);
     parent = start("near");

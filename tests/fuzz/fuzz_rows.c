@@ -54,8 +54,8 @@ static struct hti_bytes read_all(struct hte_range range,
 {
     struct read read = {.range = range, .changes = waiting};
     char next[HT_ENTITY_KEY_MAX + 1];
-    struct hte_row_tree tree = {0};
-    struct hti_bytes all = {0};
+    struct hte_row_tree tree = {};
+    struct hti_bytes all = {};
 
     apply(&tree, applied, count);
     for (bool more = true; more; hti_bytes_fini(&read.page)) {
@@ -85,15 +85,15 @@ static void check_equal(struct hti_bytes expected, struct hti_bytes found)
 static void check(struct hte_range range, ht_bytes changes)
 {
     struct hti_bytes expected =
-        read_all(range, changes, SIZE_MAX, (ht_bytes){0});
-    struct hti_bytes selected = {0}, reordered = {0};
+        read_all(range, changes, SIZE_MAX, (ht_bytes){});
+    struct hti_bytes selected = {}, reordered = {};
 
     hte_rows_select(&selected, &range, changes);
     check_equal(expected, read_all(range, changes, hte_rows_count(changes) / 2,
                                    view(selected)));
     (void)hte_rows_removals_first(&reordered, changes);
     check_equal(expected,
-                read_all(range, view(reordered), SIZE_MAX, (ht_bytes){0}));
+                read_all(range, view(reordered), SIZE_MAX, (ht_bytes){}));
     hti_bytes_fini(&selected);
     hti_bytes_fini(&reordered);
     hti_bytes_fini(&expected);
@@ -104,7 +104,7 @@ static void check_made(const uint8_t *data, size_t size)
 {
     static const char *const keys[] = {"",   "a",   "aa", "aab",
                                        "ab", "a\1", "b",  "b\xc3\xa4"};
-    struct hti_bytes changes = {0};
+    struct hti_bytes changes = {};
 
     for (size_t i = 2; i < size && i < 32; i++) {
         unsigned key = data[i] % 8;

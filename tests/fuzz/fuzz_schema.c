@@ -9,11 +9,10 @@
 #include "addons/entity/schema/compare.h"
 #include "tests/fuzz/fuzz.h"
 
-static void check_finding(void *arg, enum hte_verdict verdict, const char *text)
+static void check_finding(void *arg, enum hte_verdict, const char *text)
 {
     const struct hte_change *change = arg;
 
-    (void)verdict;
     if (strlen(text) >= HTE_FINDING_MAX || change->was == change->next) {
         abort();
     }
@@ -40,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct hte_schema *known;
     const ht_bytes input = {data, size};
     struct hte_schema *schema = hte_schema_unpack(input);
-    struct hti_bytes cut = {0}, rest = {0};
+    struct hti_bytes cut = {}, rest = {};
 
     if (known == NULL) {
         known = hte_schema_new(&(ht_entity_type){

@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const ht_subprocess_spec spec = {.watchdog_ms = 30000,
                                      .memory_bytes = 1024};
-    struct hti_crash crash = {0};
+    struct hti_crash crash = {};
     struct hti_report report;
     size_t at = 0;
     int used;

@@ -22,12 +22,8 @@ static const char *skip_quoted(const char *text)
     return text + 1;
 }
 
-static void
-on_line(ht_log_level level, const char *id, const char *text, void *arg)
+static void on_line(ht_log_level, const char *, const char *text, void *)
 {
-    (void)level;
-    (void)id;
-    (void)arg;
     require(hti_utf8_printable(text, strlen(text)));
     require(strncmp(text, "a=", 2) == 0);
     text = skip_quoted(text + 2);

@@ -68,10 +68,8 @@ static inline int fuzz_open(void *arg, const char *name, int how)
     return i;
 }
 
-static inline void fuzz_close(void *arg, int fd)
+static inline void fuzz_close(void *, int)
 {
-    (void)arg;
-    (void)fd;
 }
 
 static inline ssize_t
@@ -104,10 +102,8 @@ fuzz_pwrite(void *arg, int fd, const void *buf, size_t len, uint64_t at)
     return 0;
 }
 
-static inline int fuzz_sync(void *arg, int fd)
+static inline int fuzz_sync(void *, int)
 {
-    (void)arg;
-    (void)fd;
     return 0;
 }
 
@@ -135,9 +131,8 @@ static inline int fuzz_rename(void *arg, const char *from, const char *to)
     return i >= 0 ? 0 : i;
 }
 
-static inline int fuzz_sync_dir(void *arg)
+static inline int fuzz_sync_dir(void *)
 {
-    (void)arg;
     return 0;
 }
 
@@ -157,17 +152,13 @@ fuzz_list(void *arg,
     return 0;
 }
 
-static inline int fuzz_shorten(void *arg, int fd, uint64_t by_bytes)
+static inline int fuzz_shorten(void *, int, uint64_t)
 {
-    (void)arg;
-    (void)fd;
-    (void)by_bytes;
     return -EINVAL;
 }
 
-static inline uint64_t fuzz_room(void *arg)
+static inline uint64_t fuzz_room(void *)
 {
-    (void)arg;
     return UINT64_MAX;
 }
 

@@ -12,31 +12,22 @@
 /* Reset both before each input, so that every input runs deterministically. */
 static uint64_t now_ms, chance;
 
-static inline uint64_t host_now(void *arg)
+static inline uint64_t host_now(void *)
 {
-    (void)arg;
     return now_ms * 1000000;
 }
 
-static inline void host_random(void *arg, void *buf, size_t len)
+static inline void host_random(void *, void *buf, size_t len)
 {
-    (void)arg;
     memset(buf, (int)(++chance % 251), len);
 }
 
-static inline void host_wake(void *arg, unsigned sched)
+static inline void host_wake(void *, unsigned)
 {
-    (void)arg;
-    (void)sched;
 }
 
-static inline void
-no_log(ht_log_level level, const char *id, const char *text, void *arg)
+static inline void no_log(ht_log_level, const char *, const char *, void *)
 {
-    (void)level;
-    (void)id;
-    (void)text;
-    (void)arg;
 }
 
 static inline void run(ht_node *node)

@@ -10,28 +10,25 @@
 
 static _Atomic unsigned allocations;
 
-static void *counted_malloc(size_t size, const char *file, int line)
+static void *counted_malloc(size_t size, const char *, int)
 {
-    (void)file, (void)line;
     allocations++;
     return malloc(size);
 }
 
-static void *plain_realloc(void *block, size_t size, const char *file, int line)
+static void *plain_realloc(void *block, size_t size, const char *, int)
 {
-    (void)file, (void)line;
     return realloc(block, size);
 }
 
-static void plain_free(void *block, const char *file, int line)
+static void plain_free(void *block, const char *, int)
 {
-    (void)file, (void)line;
     free(block);
 }
 
 TEST(test_the_allocator_can_be_replaced)
 {
-    struct gate gate = {0};
+    struct gate gate = {};
 
     CHECK(CRYPTO_set_mem_functions(counted_malloc, plain_realloc, plain_free));
     gate_start(&gate, NULL);

@@ -65,7 +65,7 @@ TEST(test_a_reason_that_is_no_utf8_is_repaired)
 {
     struct web w;
 
-    start((ht_gateway_config){0}, &w);
+    start((ht_gateway_config){}, &w);
     web_text(&w, "{\"to\":\"maker\",\"method\":\"Fail\",\"payload\":\"\"}");
     web_field(&w, "reason", answer, sizeof(answer));
     assert_string_equal(answer, "caf? ferm" E_ACUTE);
@@ -89,7 +89,7 @@ TEST(test_invalid_utf8_in_a_reason_from_another_node_keeps_the_link)
     char address[64];
     struct web w;
 
-    start((ht_gateway_config){0}, &w);
+    start((ht_gateway_config){}, &w);
     CHECK_OK(ht_spawn(other, &spec, NULL));
     CHECK_OK(ht_connect_wait(gate.node, node_address(other, address), NULL));
     web_text(&w, "{\"to\":\"far\",\"method\":\"Fail\",\"payload\":\"\"}");
@@ -105,7 +105,7 @@ TEST(test_a_long_reason_is_cut_between_characters)
 {
     struct web w;
 
-    start((ht_gateway_config){0}, &w);
+    start((ht_gateway_config){}, &w);
     for (int lead = 0; lead < 2; lead++) {
         char text[400];
         char *end = stpcpy(text, lead ? "{\"to\":\"a" : "{\"to\":\"");
@@ -125,7 +125,7 @@ TEST(test_a_large_answer_is_not_made_twice)
 {
     struct web w;
 
-    start((ht_gateway_config){0}, &w);
+    start((ht_gateway_config){}, &w);
     make(&w, "first", 40000);
     web_expect(&w, "\"reply\" \"first\"");
     make(&w, "first", 40000);
@@ -253,9 +253,8 @@ TEST(test_acknowledgements_do_not_count_for_the_rate)
     stop(&w);
 }
 
-static ht_err forward_to_nobody(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err forward_to_nobody(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return ht_forward(self, call, &(ht_dest){.name = "stok"}, "Count", NULL, 0);
 }
 
@@ -266,7 +265,7 @@ TEST(test_only_the_log_explains_a_bare_error)
     uint64_t began_ms;
     struct web w;
 
-    start((ht_gateway_config){0}, &w);
+    start((ht_gateway_config){}, &w);
     CHECK_OK(ht_spawn(gate.node,
                       &(ht_actor_spec){.name = "shop", .behavior = &behavior},
                       NULL));

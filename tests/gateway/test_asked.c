@@ -8,18 +8,16 @@
 static struct gate gate;
 static struct web_frame f;
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_gateway_config config = {.calls_max = 3, .grace_ms = 60000};
 
-    (void)state;
     gate_start(&gate, &config);
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     return 0;
 }

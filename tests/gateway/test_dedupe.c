@@ -126,7 +126,7 @@ static bool knows(struct gw_services *services, unsigned pid)
 
 TEST(test_actors_share_a_description)
 {
-    struct gw_services services = {0};
+    struct gw_services services = {};
     struct gw_service *first = describe(&services, 1, 0);
 
     for (unsigned pid = 2; pid <= GW_SERVICES_ACTORS_MAX + 1; pid++) {
@@ -141,7 +141,7 @@ TEST(test_actors_share_a_description)
 
 TEST(test_the_oldest_service_gives_way)
 {
-    struct gw_services services = {0};
+    struct gw_services services = {};
 
     for (unsigned pid = 0; pid < 2 * (GW_SERVICES_MAX + 1); pid++) {
         gw_service_unref(describe(&services, pid, pid / 2));

@@ -90,9 +90,8 @@ static void write_more(ht_actor *self, ht_call call, ht_err state, void *arg)
     }
 }
 
-static void stop_writing(void *arg)
+static void stop_writing(void *)
 {
-    (void)arg;
     writing--;
 }
 
@@ -166,12 +165,10 @@ static struct watch {
 static unsigned watches_count;
 
 /* A small buffer lets a slow client hold the gateway up soon. */
-static ht_err
-watch(void *arg, unsigned sched, int fd, int events, void *token, void **own)
+static ht_err watch(void *, unsigned, int fd, int events, void *token, void **)
 {
     struct watch *w = watches, *end = watches + watches_count;
 
-    (void)arg, (void)sched, (void)own;
     while (w < end && w->fd != fd) {
         w++;
     }
@@ -236,12 +233,11 @@ static void start_gateway(ht_node *node)
     gateway_life++;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior behavior = {.handle = handle};
     const char name[] = {'w', (char)('0' + ht_sim_number(node)), '\0'};
 
-    (void)arg;
     if (ht_sim_number(node) == GATE) {
         start_gateway(node);
         return HT_OK;
@@ -250,9 +246,8 @@ static ht_err start(ht_node *node, void *arg)
                     NULL);
 }
 
-static void stop(ht_node *node, void *arg)
+static void stop(ht_node *node, void *)
 {
-    (void)arg;
     if (ht_sim_number(node) == GATE) {
         ht_gateway_free(gateway);
         gateway = NULL;
@@ -648,9 +643,8 @@ static void check_nothing_is_left(void)
     sim_check_no_calls(sim);
 }
 
-static void run(ht_sim *cluster, void *arg)
+static void run(ht_sim *cluster, void *)
 {
-    (void)arg;
     sim = cluster;
     last_request = 0;
     memset(clients, 0, sizeof(clients));

@@ -7,18 +7,16 @@
 
 static struct gw_proxies *proxies;
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const char *const trusted[] = {"10.0.0.0/9", "::1", "fd00::/8"};
     char why[200];
 
-    (void)state;
     return gw_proxies_new(trusted, 3, &proxies, why, sizeof(why));
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gw_proxies_free(proxies);
     return 0;
 }

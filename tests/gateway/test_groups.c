@@ -7,18 +7,16 @@
 static struct gate gate;
 static struct web_frame f;
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_gateway_config config = {.queued_bytes_max = 256u << 20};
 
-    (void)state;
     gate_start(&gate, &config);
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     return 0;
 }
@@ -93,9 +91,8 @@ TEST(test_all_members_are_told)
     web_close(&w);
 }
 
-static void hold(ht_actor *self, void *sent)
+static void hold(ht_actor *, void *sent)
 {
-    (void)self;
     while (sem_wait(sent) != 0) {
     }
 }

@@ -43,9 +43,8 @@ static void start(const char *const *rules)
 
 #define START(...) start((const char *const[]){__VA_ARGS__, NULL})
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     return 0;
 }

@@ -27,7 +27,7 @@ crypto_aead_xchacha20poly1305_ietf_decrypt(unsigned char *plain,
                                            const unsigned char *key)
 {
     void *symbol = dlsym(RTLD_NEXT, __func__);
-    __typeof__(&crypto_aead_xchacha20poly1305_ietf_decrypt) real;
+    typeof(&crypto_aead_xchacha20poly1305_ietf_decrypt) real;
 
     memcpy(&real, &symbol, sizeof(real));
     opened++;
@@ -35,11 +35,10 @@ crypto_aead_xchacha20poly1305_ietf_decrypt(unsigned char *plain,
                 nonce, key);
 }
 
-static ht_err tell_user(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err tell_user(ht_actor *self, const ht_msg *, ht_call call)
 {
     const char *user = ht_current_user(self);
 
-    (void)msg;
     return ht_reply_ok(self, call, user, user != NULL ? strlen(user) : 0);
 }
 
@@ -54,14 +53,13 @@ static ht_gateway_config config_with(const ht_gateway_rule *rule)
                                .rules_count = rule != NULL};
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_gateway_rule anybody = {"*", "who"};
     static const ht_behavior behavior = {.handle = tell_user};
     const ht_actor_spec who = {.name = "who", .behavior = &behavior};
     const ht_gateway_config config = config_with(&anybody);
 
-    (void)state;
     snprintf(key_file, sizeof(key_file), "/tmp/hardtack-key-XXXXXX");
     ada = gate_token(key_file);
     gate_start(&gate, &config);
@@ -71,9 +69,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     web_close(&web);
     gate_stop(&gate);
     unlink(key_file);

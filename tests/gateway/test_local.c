@@ -34,11 +34,10 @@ int accept_from_afar(int fd,
     return accepted;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const char *const proxies[] = {"127.0.0.1"};
 
-    (void)state;
     is_far = false;
     gate_start(&gate, &(ht_gateway_config){.dashboard = HT_DASHBOARD_LOCAL,
                                            .trusted_proxies = proxies,
@@ -46,9 +45,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     return 0;
 }

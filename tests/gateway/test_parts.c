@@ -188,11 +188,10 @@ struct bytes {
     size_t len;
 };
 
-static ssize_t give(uint8_t *buf, size_t len, int flags, void *arg)
+static ssize_t give(uint8_t *buf, size_t len, int, void *arg)
 {
     struct bytes *b = arg;
 
-    (void)flags;
     len = len < b->len ? len : b->len;
     if (len == 0) {
         return -1;
@@ -216,7 +215,7 @@ TEST(test_frames_are_read_by_another_decoder)
         struct gw_frame *frame = gw_frame_new(GW_PB, data, sizes[i]);
         struct bytes b = {gw_frame_data(frame), frame->len};
         wslay_frame_context_ptr context;
-        struct wslay_frame_iocb f = {0};
+        struct wslay_frame_iocb f = {};
         size_t got = 0;
 
         assert_int_equal(wslay_frame_context_init(&context, &callbacks, &b), 0);

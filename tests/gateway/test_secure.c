@@ -12,12 +12,11 @@ static char *dir;
 static struct ca ca;
 static struct cert_files files;
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_gateway_config config = {.queued_bytes_max = 16 * 1024 * 1024,
                                 .handshake_timeout_ms = 2000};
 
-    (void)state;
     dir = temp_dir();
     ca_init(&ca, "authority");
     files = make_files(dir, "web", &ca, "DNS:localhost", 30);
@@ -27,9 +26,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     remove_files(&files);
     ca_fini(&ca);
@@ -114,7 +112,7 @@ TEST(test_requests_over_tls)
                        "Connection: close\r\n\r\n");
         secure_expect(&s, "\r\n\r\nok\n");
         /* A close that nobody between us could have made. */
-        assert_int_equal(SSL_read(s.tls, (char[1]){0}, 1), 0);
+        assert_int_equal(SSL_read(s.tls, (char[1]){}, 1), 0);
         assert_int_equal(SSL_get_error(s.tls, 0), SSL_ERROR_ZERO_RETURN);
         secure_close(&s);
     }
@@ -332,7 +330,7 @@ TEST(test_key_updates_alone_are_not_taken)
         struct pollfd p = {.fd = s.fd, .events = POLLIN};
 
         assert_int_equal(poll(&p, 1, PATIENCE_MS), 1);
-    } while (recv(s.fd, (char[256]){0}, 256, 0) > 0);
+    } while (recv(s.fd, (char[256]){}, 256, 0) > 0);
     secure_close(&s);
 }
 

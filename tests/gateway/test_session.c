@@ -8,19 +8,17 @@
 
 static struct gate gate;
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_gateway_config config = {.resume_messages_max = 50,
                                 .messages_burst_max = 1000};
 
-    (void)state;
     gate_start(&gate, &config);
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     return 0;
 }
@@ -480,9 +478,8 @@ static ht_err watcher_init(ht_actor *self, void *arg)
     return ht_monitor(self, watcher.target, &monitor);
 }
 
-static ht_err watcher_event(ht_actor *self, const ht_event *event)
+static ht_err watcher_event(ht_actor *, const ht_event *event)
 {
-    (void)self;
     if (event->kind == HT_EVENT_DOWN) {
         atomic_store(&watcher.down, true);
     }

@@ -36,11 +36,10 @@ static void connect_to_the_loop(struct web *w)
     }
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_gateway_config config = {.connections_per_address_max = 10000};
 
-    (void)state;
     gate_start(&gate, &config);
     loop = &gate.gateway->loops[0];
     has_run_between = false;
@@ -50,9 +49,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     for (size_t i = 0; i < CLIENTS_OF_A_LOOP; i++) {
         web_close(&clients[i]);
     }
@@ -60,18 +58,15 @@ static int teardown(void **state)
     return 0;
 }
 
-static ht_err publish(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err publish(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     written_before = loop->counters[GW_BYTES_OUT];
     (void)ht_group_cast(gate.node, HT_GATEWAY_SCOPE, "g", "", "news", 4);
     return ht_timer_start(self, 0, 0, NULL, NULL);
 }
 
-static ht_err look(ht_actor *self, const ht_event *event)
+static ht_err look(ht_actor *self, const ht_event *)
 {
-    (void)event;
     if (loop->counters[GW_BYTES_OUT] == written_before) {
         return ht_timer_start(self, 0, 0, NULL, NULL);
     }

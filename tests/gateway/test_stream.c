@@ -9,11 +9,10 @@ static struct gate gate;
 static atomic_uint written, ended;
 static unsigned items;
 
-static void write_more(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void write_more(ht_actor *self, ht_call call, ht_err state, void *)
 {
     char item[ITEM_BYTES + 1];
 
-    (void)arg;
     while (state == HT_OK && written < items) {
         snprintf(item, sizeof(item), "#%-*u", ITEM_BYTES - 1, written);
         *strchr(item, ' ') = '#';
@@ -25,15 +24,13 @@ static void write_more(ht_actor *self, ht_call call, ht_err state, void *arg)
     }
 }
 
-static void on_end(void *arg)
+static void on_end(void *)
 {
-    (void)arg;
     ended++;
 }
 
-static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err handle(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     write_more(self, call, ht_call_watch(self, call, write_more, on_end, NULL),
                NULL);
     return HT_OK;
@@ -122,7 +119,7 @@ TEST(test_stream_ends_with_the_right_to_it)
     start(&w, 1000);
     web_text(&w, OPEN(1));
     expect_items(&w, 0, 1);
-    CHECK_OK(ht_gateway_set_rules(gate.gateway, &(ht_gateway_config){0}));
+    CHECK_OK(ht_gateway_set_rules(gate.gateway, &(ht_gateway_config){}));
     web_text(&w, MORE(2));
     web_expect(&w, "HT_EAUTH");
     /* A repeated call gets that answer again, and not the first item. */

@@ -8,18 +8,16 @@
 
 static struct gate gate;
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_gateway_config config = {.message_bytes_max = 4096, .deflate = true};
 
-    (void)state;
     gate_start(&gate, &config);
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     gate_stop(&gate);
     return 0;
 }
@@ -251,7 +249,7 @@ TEST(test_largest_message_is_taken)
 TEST(test_half_a_ping_outlives_no_close)
 {
     ht_gateway_config config = {.idle_ms = 100};
-    uint8_t half[6 + 60] = {FIN | OP_PING, 0x80 | 120}, rest[60] = {0};
+    uint8_t half[6 + 60] = {FIN | OP_PING, 0x80 | 120}, rest[60] = {};
     uint8_t last[102] = {0x03, 0xe8};
     static struct web_frame f;
     struct gate idle;

@@ -22,16 +22,15 @@ static ProtobufCBinaryData filling(uint32_t size)
 
 /* ---- TestService --------------------------------------------------------- */
 
-static void empty_call(T(TestService_Service) * service,
+static void empty_call(T(TestService_Service) *,
                        const T(Empty) * in,
                        T(Empty_Closure) reply,
                        void *call)
 {
-    (void)service;
     reply(in, call);
 }
 
-static void unary_call(T(TestService_Service) * service,
+static void unary_call(T(TestService_Service) *,
                        const T(SimpleRequest) * in,
                        T(SimpleResponse_Closure) reply,
                        void *call)
@@ -39,7 +38,6 @@ static void unary_call(T(TestService_Service) * service,
     T(SimpleResponse) out = GRPC__TESTING__SIMPLE_RESPONSE__INIT;
     T(Payload) payload = GRPC__TESTING__PAYLOAD__INIT;
 
-    (void)service;
     payload.body = filling((uint32_t)in->response_size);
     out.payload = &payload;
     if (in->response_status != NULL) {
@@ -50,17 +48,15 @@ static void unary_call(T(TestService_Service) * service,
 }
 
 /* This actor may wait, so ht_service_more() waits for the reader. */
-static void streaming_call(T(TestService_Service) * service,
+static void streaming_call(T(TestService_Service) *,
                            const T(StreamingOutputCallRequest) * in,
-                           T(SimpleResponse_Closure) reply,
+                           T(SimpleResponse_Closure),
                            void *call)
 {
     T(SimpleResponse) out = GRPC__TESTING__SIMPLE_RESPONSE__INIT;
     T(Payload) payload = GRPC__TESTING__PAYLOAD__INIT;
     ht_err err = HT_OK;
 
-    (void)service;
-    (void)reply;
     out.payload = &payload;
     for (size_t i = 0; err == HT_OK && i < in->n_response_parameters; i++) {
         payload.body = filling((uint32_t)in->response_parameters[i]->size);
@@ -74,7 +70,7 @@ static void streaming_call(T(TestService_Service) * service,
 static _Atomic uint32_t open_calls, notes;
 static _Atomic uint64_t items;
 
-static void probe__look(T(Probe_Service) * service,
+static void probe__look(T(Probe_Service) *,
                         const T(Order) * in,
                         T(Seen_Closure) reply,
                         void *call)
@@ -83,7 +79,6 @@ static void probe__look(T(Probe_Service) * service,
     const ht_trace trace = ht_trace_current();
     T(Seen) out = GRPC__TESTING__SEEN__INIT;
 
-    (void)service;
     (void)ht_trace_format(&trace, parent);
     (void)ht_trace_state(&trace, state);
     out.node = (char *)ht_node_name(ht_actor_node(ht_current()));
@@ -145,36 +140,30 @@ static void begin_job(const T(Order) * in, void *call, bool counts)
     }
 }
 
-static void probe__hold(T(Probe_Service) * service,
+static void probe__hold(T(Probe_Service) *,
                         const T(Order) * in,
-                        T(Seen_Closure) reply,
+                        T(Seen_Closure),
                         void *call)
 {
-    (void)service;
-    (void)reply;
     begin_job(in, call, false);
 }
 
-static void probe__count(T(Probe_Service) * service,
+static void probe__count(T(Probe_Service) *,
                          const T(Order) * in,
-                         T(Seen_Closure) reply,
+                         T(Seen_Closure),
                          void *call)
 {
-    (void)service;
-    (void)reply;
     begin_job(in, call, true);
 }
 
-static void probe__fail(T(Probe_Service) * service,
+static void probe__fail(T(Probe_Service) *,
                         const T(Order) * in,
-                        T(Seen_Closure) reply,
+                        T(Seen_Closure),
                         void *call)
 {
     char *text =
         in->text.len > 0 ? strndup((char *)in->text.data, in->text.len) : NULL;
 
-    (void)service;
-    (void)reply;
     if (in->error == HT_OK) {
         (void)ht_actor_fail(ht_current(), text);
     } else {
@@ -183,15 +172,11 @@ static void probe__fail(T(Probe_Service) * service,
     free(text);
 }
 
-static void probe__note(T(Probe_Service) * service,
-                        const T(Order) * in,
-                        Hardtack__None_Closure reply,
-                        void *call)
+static void probe__note(T(Probe_Service) *,
+                        const T(Order) *,
+                        Hardtack__None_Closure,
+                        void *)
 {
-    (void)service;
-    (void)in;
-    (void)reply;
-    (void)call;
     notes++;
 }
 

@@ -96,7 +96,7 @@ int main(int argc, char **argv)
         .listener = {.port = HT_PORT_ANY},
         .cookie = "cookie",
     };
-    struct console_opts console = {0};
+    struct console_opts console = {};
     ht_node *node = NULL;
     ht_err err;
 

@@ -55,10 +55,8 @@ static ht_err flood_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static ht_err flood_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err flood_handle(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     return flood_go(self);
 }
 
@@ -67,9 +65,8 @@ static ht_err flood_on_event(ht_actor *self, const ht_event *event)
     return event->kind == HT_EVENT_WRITABLE ? flood_go(self) : HT_OK;
 }
 
-static void flood_terminate(ht_actor *self, const ht_exit *why)
+static void flood_terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     free(ht_state(self));
 }
 

@@ -44,53 +44,41 @@ handle_echo(ht_actor *self, ht_call call, const struct value *args)
     return HT_OK;
 }
 
-static ht_err
-handle_nothing(ht_actor *self, ht_call call, const struct value *args)
+static ht_err handle_nothing(ht_actor *, ht_call, const struct value *)
 {
-    (void)self;
-    (void)call;
-    (void)args;
     return HT_OK;
 }
 
-static ht_err
-handle_failure(ht_actor *self, ht_call call, const struct value *args)
+static ht_err handle_failure(ht_actor *, ht_call, const struct value *)
 {
-    (void)self;
-    (void)call;
-    (void)args;
     return HT_EFAILED;
 }
 
-static ht_err handle_seq(ht_actor *self, ht_call call, const struct value *args)
+static ht_err handle_seq(ht_actor *self, ht_call, const struct value *args)
 {
     struct probe *probe = ht_state(self);
     uint64_t n = *(const uint64_t *)args[0].items;
 
-    (void)call;
     probe->seq_ok = probe->seq_ok && n == probe->seq_next;
     probe->seq_next++;
     return HT_OK;
 }
 
 static ht_err
-handle_seq_check(ht_actor *self, ht_call call, const struct value *args)
+handle_seq_check(ht_actor *self, ht_call call, const struct value *)
 {
     struct probe *probe = ht_state(self);
     uint64_t answer = probe->seq_ok ? probe->seq_next : UINT64_MAX;
 
-    (void)args;
     probe->seq_next = 0;
     probe->seq_ok = true;
     return answer_u64(self, call, answer);
 }
 
-static ht_err
-handle_ping(ht_actor *self, ht_call call, const struct value *args)
+static ht_err handle_ping(ht_actor *self, ht_call call, const struct value *)
 {
     ht_args reply = HT_REPLY_INIT;
 
-    (void)args;
     ht_args_unit(&reply);
     ht_args_reply(self, call, &reply);
     return HT_OK;
@@ -277,12 +265,11 @@ static ht_err probe_on_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void probe_terminate(ht_actor *self, const ht_exit *why)
+static void probe_terminate(ht_actor *self, const ht_exit *)
 {
     struct probe *probe = ht_state(self);
     struct late *late;
 
-    (void)why;
     while ((late = LIST_FIRST(&probe->lates)) != NULL) {
         LIST_REMOVE(late, entry);
         free(late);

@@ -110,9 +110,8 @@ static void read_unit(ht_reader *r, struct value *value)
     value->count = 1;
 }
 
-static void put_unit(ht_args *args, const struct value *value)
+static void put_unit(ht_args *args, const struct value *)
 {
-    (void)value;
     ht_args_unit(args);
 }
 
@@ -583,5 +582,5 @@ void value_fini(struct value *value)
         protobuf_c_message_free_unpacked(value->message, NULL);
     }
     free(value->items);
-    *value = (struct value){0};
+    *value = (struct value){};
 }

@@ -9,12 +9,11 @@
 static sem_t release;
 static atomic_uint blocked;
 
-static void block(Chores__Worker_Service *service,
+static void block(Chores__Worker_Service *,
                   const Chores__Chore *in,
                   Chores__Chore_Closure reply,
                   void *call)
 {
-    (void)service;
     blocked++;
     while (sem_wait(&release) != 0) {
     }
@@ -26,15 +25,12 @@ static const Chores__Worker_Service service = {
 static const ht_behavior behavior = {.handle = ht_serve,
                                      .service = &service.base};
 
-static void
-ignore(ht_actor *self, ht_err err, const Chores__Chore *in, void *arg)
+static void ignore(ht_actor *, ht_err, const Chores__Chore *, void *)
 {
-    (void)self, (void)err, (void)in, (void)arg;
 }
 
-static ht_err call_plain_actor(ht_actor *self, void *arg)
+static ht_err call_plain_actor(ht_actor *self, void *)
 {
-    (void)arg;
     return chores__worker__defer__async(
         self, &(ht_dest){.name = "plain", .timeout_ms = HT_INFINITE},
         &(Chores__Chore)CHORES__CHORE__INIT, ignore, NULL, NULL);

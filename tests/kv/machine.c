@@ -324,7 +324,7 @@ RangeReply *machine_range(struct machine *m, const RangeRequest *range)
 
 ht_bytes machine_snapshot(struct hts_kv *kv, size_t piece)
 {
-    struct hti_bytes all = {0};
+    struct hti_bytes all = {};
     struct hts_kv_cursor *cursor;
     size_t len;
 

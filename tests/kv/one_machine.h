@@ -7,16 +7,14 @@
 
 static struct machine m;
 
-static inline int setup(void **state)
+static inline int setup(void **)
 {
-    (void)state;
     machine_start(&m);
     return 0;
 }
 
-static inline int teardown(void **state)
+static inline int teardown(void **)
 {
-    (void)state;
     machine_end(&m);
     return 0;
 }

@@ -19,12 +19,11 @@ static ht_err owner_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static ht_err owner_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err owner_handle(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct owner *owner = ht_state(self);
     ht_reader reader = ht_reader_args(msg);
 
-    (void)call;
     if (strcmp(ht_msg_variant(msg), "HtGlobalLost") != 0) {
         return HT_ENOVARIANT;
     }
@@ -41,7 +40,7 @@ static ht_ref spawn_owner(ht_node *node, struct owner *owner)
 {
     ht_ref ref;
 
-    *owner = (struct owner){0};
+    *owner = (struct owner){};
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &owner_behavior, .arg = owner},
         &ref));
@@ -55,9 +54,8 @@ static void use_short_leases(ht_node *node)
     CHECK_OK(ht_global_start(node, &config));
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     cluster_start(&c, 3);
     for (size_t i = 0; i < 3; i++) {
         use_short_leases(c.members[i].node);
@@ -65,9 +63,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     cluster_stop(&c);
     return 0;
 }
@@ -88,10 +85,8 @@ static atomic_bool two_at_once;
 static atomic_ulong last_token;
 static atomic_bool token_went_back;
 
-static ht_err single_init(ht_actor *self, void *arg)
+static ht_err single_init(ht_actor *, void *)
 {
-    (void)arg;
-    (void)self;
     if (atomic_fetch_add(&running, 1) != 0) {
         two_at_once = true;
     }
@@ -99,13 +94,11 @@ static ht_err single_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static ht_err single_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err single_handle(ht_actor *, const ht_msg *msg, ht_call)
 {
     ht_reader reader = ht_reader_args(msg);
     uint64_t token;
 
-    (void)call;
-    (void)self;
     if (strcmp(ht_msg_variant(msg), "HtGlobalHeld") != 0) {
         return HT_ENOVARIANT;
     }
@@ -116,10 +109,8 @@ static ht_err single_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_read_end(&reader);
 }
 
-static void single_terminate(ht_actor *self, const ht_exit *why)
+static void single_terminate(ht_actor *, const ht_exit *)
 {
-    (void)self;
-    (void)why;
     atomic_fetch_sub(&running, 1);
 }
 
@@ -186,7 +177,7 @@ TEST(test_one_owner)
     CHECK_ERR(ht_register_global(b, "boss", ref_b, NULL), HT_EEXIST);
     CHECK_ERR(ht_register_global(a, "boss", ref_a, NULL), HT_EEXIST);
     CHECK_ERR(ht_register_global(a, "", ref_a, NULL), HT_EINVAL);
-    CHECK_ERR(ht_global_start(a, &(ht_global_config){0}), HT_EEXIST);
+    CHECK_ERR(ht_global_start(a, &(ht_global_config){}), HT_EEXIST);
     for (size_t i = 0; i < 3; i++) {
         CHECK_OK(ht_whereis_global(c.members[i].node, "boss", &found, &token));
         CHECK(token == first);

@@ -97,7 +97,7 @@ TEST(test_snapshot_while_commands_go_on)
 {
     struct hts_kv_cursor *cursor, *another;
     struct machine other;
-    struct hti_bytes all = {0};
+    struct hti_bytes all = {};
     ht_bytes before;
     char key[32];
     size_t len = 1;

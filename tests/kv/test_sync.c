@@ -35,11 +35,10 @@ static const char *key_name(unsigned i)
     return name;
 }
 
-static void on_event(void *arg, const ht_kv_event *event)
+static void on_event(void *, const ht_kv_event *event)
 {
     unsigned i;
 
-    (void)arg;
     f.events++;
     if (event->kind == HT_KV_CURRENT) {
         f.current++;

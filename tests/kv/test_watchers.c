@@ -89,7 +89,7 @@ TEST(test_times_and_gaps)
 /* Ids are in no order, so an actor's first watcher changes.  Pid 0: calls. */
 TEST(test_the_watchers_of_one_actor)
 {
-    size_t counts[4] = {0};
+    size_t counts[4] = {};
 
     hts_kv_watchers_init(&all);
     for (unsigned i = 0; i < COUNT; i++) {

@@ -145,7 +145,7 @@ static void write_frame(struct erl *e, struct hti_bytes *b, size_t width)
 
 static void say_name(struct erl *e, const uint32_t *challenge)
 {
-    struct hti_bytes b = {0};
+    struct hti_bytes b = {};
 
     put(&b, 'N', 1);
     put(&b, e->flags, 8);
@@ -161,7 +161,7 @@ static void say_name(struct erl *e, const uint32_t *challenge)
 /* Sends the digest of the challenge at offset `at` in the last frame read. */
 static void say_digest(struct erl *e, uint8_t kind, size_t at)
 {
-    struct hti_bytes b = {0};
+    struct hti_bytes b = {};
     char text[128];
     int len = snprintf(text, sizeof text, "%s%u", e->cookie,
                        (unsigned)hti_get_be(e->frame.data + at, 4));
@@ -176,7 +176,7 @@ static void say_digest(struct erl *e, uint8_t kind, size_t at)
 
 void erl_say_status(struct erl *e, const char *status)
 {
-    struct hti_bytes b = {0};
+    struct hti_bytes b = {};
 
     put(&b, 's', 1);
     hti_bytes_put(&b, status, strlen(status));
@@ -239,7 +239,7 @@ bool erl_challenge(struct erl *e, uint32_t challenge)
 
 void erl_send(struct erl *e, ht_bytes control, ht_bytes payload)
 {
-    struct hti_bytes b = {0};
+    struct hti_bytes b = {};
 
     put(&b, 0x834400, 3);
     hti_bytes_put(&b, control.data, control.len);
@@ -253,7 +253,7 @@ void erl_send_fragment(struct erl *e,
                        uint64_t number,
                        ht_bytes body)
 {
-    struct hti_bytes b = {0};
+    struct hti_bytes b = {};
 
     put(&b, is_first ? 0x8345 : 0x8346, 2);
     put(&b, sequence, 8);

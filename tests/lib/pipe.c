@@ -35,11 +35,10 @@ static void host_random(void *arg, void *buf, size_t len)
     }
 }
 
-static void host_wake(void *arg, unsigned sched)
+static void host_wake(void *arg, unsigned)
 {
     struct pipe_node *n = arg;
 
-    (void)sched;
     n->woken = true;
 }
 
@@ -245,7 +244,7 @@ struct pipe_node *
 pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
 {
     struct pipe_node *n = must_alloc(sizeof *n);
-    struct hti_cluster_config config = {0};
+    struct hti_cluster_config config = {};
 
     if (opts != NULL) {
         n->opts = *opts;

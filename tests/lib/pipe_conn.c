@@ -35,14 +35,12 @@ static void io_close(void *arg, ht_err why)
 }
 
 /* Nothing to do, since every round checks whether the link may be read. */
-static void io_read(void *arg)
+static void io_read(void *)
 {
-    (void)arg;
 }
 
-static bool io_cert_matches(void *arg, const char *name, bool hardtack)
+static bool io_cert_matches(void *arg, const char *name, bool)
 {
-    (void)hardtack;
     return strcmp(other(arg)->node->name, name) == 0;
 }
 

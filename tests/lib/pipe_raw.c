@@ -89,7 +89,7 @@ long pipe_raw_receive(struct pipe_end *end, void *buf, size_t buf_len)
     assert(chunk->len > HTI_FRAME_HEAD);
     len = (size_t)hti_get_be(chunk->data, HTI_FRAME_HEAD);
     assert(len <= buf_len && len <= chunk->len - HTI_FRAME_HEAD);
-    (void)pipe_raw_read(end, (uint8_t[HTI_FRAME_HEAD]){0}, HTI_FRAME_HEAD);
+    (void)pipe_raw_read(end, (uint8_t[HTI_FRAME_HEAD]){}, HTI_FRAME_HEAD);
     return pipe_raw_read(end, buf, len);
 }
 

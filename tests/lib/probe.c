@@ -188,13 +188,12 @@ ht_err probe_run(struct pipe_node *node,
     return err != HT_OK ? err : job.err;
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct probe *p = arg;
     size_t keep =
         reply->len < sizeof p->reply - 1 ? reply->len : sizeof p->reply - 1;
 
-    (void)self;
     p->replies++;
     p->reply_err = reply->err;
     p->reply_len = reply->len;
@@ -251,11 +250,10 @@ ht_err probe_call_name(struct pipe_node *node,
     return probe_run(node, probe, do_call_name, &m);
 }
 
-static ht_err do_cast(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_cast(ht_actor *self, struct probe *, void *arg)
 {
     const struct message *m = arg;
 
-    (void)p;
     return ht_cast(ht_actor_node(self), m->to, m->variant, m->args,
                    strlen(m->args));
 }
@@ -275,40 +273,33 @@ static ht_err do_monitor(ht_actor *self, struct probe *p, void *arg)
     return ht_monitor(self, *(const ht_ref *)arg, &p->monitor_id);
 }
 
-static ht_err do_demonitor(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_demonitor(ht_actor *self, struct probe *p, void *)
 {
-    (void)arg;
     return ht_demonitor(self, p->monitor_id);
 }
 
-static ht_err do_link(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_link(ht_actor *self, struct probe *, void *arg)
 {
-    (void)p;
     return ht_link(self, *(const ht_ref *)arg);
 }
 
-static ht_err do_unlink(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_unlink(ht_actor *self, struct probe *, void *arg)
 {
-    (void)p;
     return ht_unlink(self, *(const ht_ref *)arg);
 }
 
-static ht_err do_watch_nodes(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_watch_nodes(ht_actor *self, struct probe *, void *)
 {
-    (void)p;
-    (void)arg;
     return ht_monitor_nodes(self, true);
 }
 
-static ht_err do_notify(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_notify(ht_actor *self, struct probe *, void *arg)
 {
-    (void)p;
     return ht_notify_writable(self, *(const ht_ref *)arg);
 }
 
-static ht_err do_reply(ht_actor *self, struct probe *p, void *arg)
+static ht_err do_reply(ht_actor *self, struct probe *p, void *)
 {
-    (void)arg;
     return ht_reply_ok(self, p->held, "late", 4);
 }
 

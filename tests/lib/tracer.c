@@ -137,9 +137,8 @@ void tracer_do(ht_node *node,
     }
 }
 
-void tracer_on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+void tracer_on_reply(ht_actor *, const ht_reply *reply, void *arg)
 {
-    (void)self;
     tracer_note(arg, "reply(%s:%.*s%s) ", ht_errname(reply->err),
                 (int)(reply->len < 64 ? reply->len : 64),
                 reply->len > 0 ? (const char *)reply->data : "", reply->reason);

@@ -15,9 +15,8 @@ static struct {
 } transcript;
 
 static inline void
-transcript_add(ht_log_level level, const char *id, const char *text, void *arg)
+transcript_add(ht_log_level level, const char *id, const char *text, void *)
 {
-    (void)arg;
     CHECK(transcript.count <
           sizeof(transcript.lines) / sizeof(transcript.lines[0]));
     (void)snprintf(transcript.lines[transcript.count++],

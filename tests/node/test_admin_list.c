@@ -10,11 +10,8 @@ static ht_node *node;
 static struct hti_arena *memory;
 static ht_ref refs[ACTORS];
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
@@ -36,11 +33,10 @@ static void end_actor(ht_ref ref)
     }
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     const ht_config config = {.name = "a", .single_threaded = true};
 
-    (void)state;
     CHECK_OK(ht_node_start(&config, &node));
     memory = hti_arena_new(SIZE_MAX);
     for (size_t i = 0; i < ACTORS; i++) {
@@ -52,9 +48,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     hti_arena_free(memory);
     ht_node_free(node);
     return 0;
@@ -64,10 +59,8 @@ static int teardown(void **state)
 
 static const Hardtack__Admin__ActorsReply *answered;
 
-static void on_page(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_page(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self;
-    (void)arg;
     CHECK_OK(reply->err);
     answered =
         hti_rows_unpack(&(struct hti_rows){node, memory, ""},
@@ -101,7 +94,7 @@ TEST(test_pages_show_each_actor_once)
 {
     Hardtack__Admin__PageRequest request = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
     const Hardtack__Admin__ActorsReply *page;
-    unsigned seen[ACTORS] = {0};
+    unsigned seen[ACTORS] = {};
     ht_ref asker = spawn("asker");
 
     request.limit = 7;
@@ -155,9 +148,8 @@ TEST(test_a_look_names_the_fullest_mailboxes)
     CHECK(find_top(HTI_BY_MAILBOX, UINT32_MAX) == ACTORS - 1);
 }
 
-static ht_err fail_at_once(ht_actor *self, void *arg)
+static ht_err fail_at_once(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_kill(ht_actor_node(self), ht_self(self));
 }
 

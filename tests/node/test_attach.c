@@ -10,19 +10,17 @@ static ht_node *node, *peer;
 static ht_actor *me;
 static ht_received got;
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_config config = node_config("a", HT_ENCRYPT_DEFAULT, &lines);
 
-    (void)state;
     node = node_start(&config);
     CHECK_OK(ht_attach(node, &(ht_actor_spec){.name = "me"}, &me));
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_detach(me);
     ht_node_free(node);
     ht_node_free(peer);
@@ -91,13 +89,12 @@ TEST(test_the_descriptor_follows_the_mailbox)
     CHECK_ERR(ht_receive_any(me, 1, &got), HT_ETIMEDOUT);
 }
 
-static void *call_me(void *unused)
+static void *call_me(void *)
 {
     ht_reply reply;
     ht_err err = ht_call_name_wait(peer, "a@localhost", "me", "Ask", NULL, 0,
                                    PATIENCE_MS, &reply);
 
-    (void)unused;
     err = err == HT_OK && reply.len != 5 ? HT_EARGS : err;
     ht_reply_fini(&reply);
     return (void *)(intptr_t)err;
@@ -142,16 +139,14 @@ TEST(test_replies_and_timeouts_run_on_the_thread)
           (intptr_t)ht_state(me) == HT_EEXPIRED);
 }
 
-static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_ready(ht_actor *self, int fd, int, void *)
 {
-    (void)events, (void)arg;
     ht_set_state(self, self);
     return ht_watch(self, fd, 0, NULL, NULL);
 }
 
-static void work(void *arg)
+static void work(void *)
 {
-    (void)arg;
 }
 
 static void done(ht_actor *self, void *arg)
@@ -164,7 +159,7 @@ TEST(test_timers_descriptors_jobs_and_monitors)
     int fd = eventfd(1, EFD_CLOEXEC);
     ht_ref other = echo_spawn(node, &echo);
 
-    CHECK_OK(ht_timer_start(me, 1, 0, &echo, &(ht_timer_id){0}));
+    CHECK_OK(ht_timer_start(me, 1, 0, &echo, &(ht_timer_id){}));
     take();
     CHECK(got.event->kind == HT_EVENT_TIMER && got.event->u.timer.arg == &echo);
     CHECK_OK(ht_watch(me, fd, HT_READ, on_ready, NULL));
@@ -173,7 +168,7 @@ TEST(test_timers_descriptors_jobs_and_monitors)
     CHECK_OK(ht_block(me, work, done, NULL, &fd));
     take();
     CHECK(ht_state(me) == &fd);
-    CHECK_OK(ht_monitor(me, other, &(ht_monitor_id){0}));
+    CHECK_OK(ht_monitor(me, other, &(ht_monitor_id){}));
     CHECK_OK(ht_stop(node, other, "enough"));
     take();
     assert_string_equal(got.event->u.down.why.text, "enough");
@@ -182,12 +177,11 @@ TEST(test_timers_descriptors_jobs_and_monitors)
 
 #define FLOOD 20000
 
-static void *flood(void *unused)
+static void *flood(void *)
 {
     ht_dest to = {.name = "me", .timeout_ms = PATIENCE_MS};
     ht_err err = HT_OK;
 
-    (void)unused;
     for (unsigned i = 0; err == HT_OK && i < FLOOD; i++) {
         err = ht_cast_wait(peer, &to, "N", &i, sizeof(i));
     }
@@ -237,7 +231,7 @@ TEST(test_a_kill_ends_the_actor_while_its_thread_is_busy)
 
 static ht_ref linked_actor(void)
 {
-    static const ht_behavior idle = {0};
+    static const ht_behavior idle = {};
     ht_ref ref;
 
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &ref));
@@ -245,9 +239,8 @@ static ht_ref linked_actor(void)
     return ref;
 }
 
-static void ignore_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore_reply(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 static bool can_call(ht_ref to)
@@ -293,13 +286,12 @@ TEST(test_the_last_event_outlives_the_node)
     CHECK_ERR(ht_receive_any(me, HT_INFINITE, &got), HT_ECANCELLED);
 }
 
-static void *receive_for_ever(void *unused)
+static void *receive_for_ever(void *)
 {
     ht_actor *self;
     ht_received own;
     ht_err err = ht_attach(node, NULL, &self);
 
-    (void)unused;
     err = err == HT_OK ? ht_cast_name(node, NULL, "me", "Here", NULL, 0) : err;
     return (void *)(intptr_t)(err == HT_OK
                                   ? ht_receive_any(self, HT_INFINITE, &own)
@@ -313,7 +305,7 @@ TEST(test_the_end_of_a_thread_ends_its_actor)
 
     take();
     other = ht_msg_from(got.msg);
-    CHECK_OK(ht_monitor(me, other, &(ht_monitor_id){0}));
+    CHECK_OK(ht_monitor(me, other, &(ht_monitor_id){}));
     CHECK_OK(ht_cast(node, other, "Go", NULL, 0));
     CHECK_OK(result_of(thread));
     take();
@@ -351,11 +343,11 @@ TEST(test_freeing_the_node_ends_a_wait)
 static void *receive_busily(void *attached)
 {
     ht_actor *self;
-    ht_received own = {0};
+    ht_received own = {};
     ht_err err = ht_attach(node, NULL, &self);
 
     if (err == HT_OK) {
-        err = ht_timer_start(self, 0, 1, NULL, &(ht_timer_id){0});
+        err = ht_timer_start(self, 0, 1, NULL, &(ht_timer_id){});
     }
     *(_Atomic bool *)attached = true;
     for (unsigned i = 0; err == HT_OK || err == HT_ETIMEDOUT; i++) {
@@ -381,9 +373,8 @@ TEST(test_a_node_is_freed_while_a_thread_comes_and_goes)
     }
 }
 
-static void leave(ht_actor *self, void *arg)
+static void leave(ht_actor *self, void *)
 {
-    (void)arg;
     ht_detach(self);
 }
 
@@ -399,9 +390,8 @@ TEST(test_a_callback_may_detach)
 
 /* ---- mistakes ----------------------------------------------------------- */
 
-static void *use_mine(void *unused)
+static void *use_mine(void *)
 {
-    (void)unused;
     ht_detach(me);
     return (void *)(intptr_t)ht_receive_any(me, 0, &got);
 }

@@ -32,7 +32,7 @@ static void a_quiet_one_is_heard(ht_encryption encryption)
     ht_config config = node_config("b", encryption, &log);
     ht_node *b, *quiet, *busy[BUSY_PEERS];
     pthread_t threads[BUSY_PEERS];
-    struct echo echo = {0};
+    struct echo echo = {};
     char name[16], buf[64];
 
     atomic_store(&done, false);

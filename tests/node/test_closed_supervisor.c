@@ -27,9 +27,8 @@ static _Atomic bool has_job;
 
 /* ---- the supervisor's side ---------------------------------------------- */
 
-static ht_err collect(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err collect(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_ok(self, call, NULL, 0);
     return ht_cast_name(ht_actor_node(self), HOST, "worker", "Receipt", NULL,
                         0);
@@ -50,9 +49,8 @@ static ht_err supervise(ht_node *node)
 
 static ht_node *inside;
 
-static void on_sigterm(int number)
+static void on_sigterm(int)
 {
-    (void)number;
     ht_node_stop(inside); /* NOLINT(bugprone-signal-handler): it is safe */
 }
 
@@ -80,28 +78,24 @@ static void report_if_failed(ht_err err)
     }
 }
 
-static void cast_result(void *arg)
+static void cast_result(void *)
 {
-    (void)arg;
     report_if_failed(ht_cast_name(host, BOSS, "collector", "Result", NULL, 0));
 }
 
-static void on_result_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_result_reply(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self, (void)arg;
     report_if_failed(reply->err);
 }
 
-static void on_job_done(ht_actor *self, void *arg)
+static void on_job_done(ht_actor *, void *)
 {
-    (void)self, (void)arg;
 }
 
 static ht_err delegate(const char *method);
 
-static ht_err help(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err help(ht_actor *self, const ht_msg *msg, ht_call)
 {
-    (void)call;
     if (strcmp(ht_msg_variant(msg), "Delegate") == 0) {
         report_if_failed(delegate("Send"));
     } else {
@@ -144,11 +138,10 @@ static ht_err send_result(ht_actor *self)
 }
 
 /* A supervisor starts to stop a remote child by removing it from its groups. */
-static ht_err poll_group(ht_actor *self, const ht_event *event)
+static ht_err poll_group(ht_actor *self, const ht_event *)
 {
     ht_ref member;
 
-    (void)event;
     if (ht_group_members(host, NULL, "workers", &member, 1) > 0) {
         return ht_timer_start(self, 2, 0, NULL, NULL);
     }

@@ -37,18 +37,16 @@ static void free_server(void)
     server = NULL;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     node_abandon(server);
     node_abandon(client);
     log_fini(&lines);
     return 0;
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 /* Starts a long poll of the ht_dest `to`, which the node need not wait for. */
@@ -88,19 +86,17 @@ TEST(test_a_call_from_a_thread_is_refused)
 static atomic_ulong attempts, accepted, handled;
 static atomic_bool is_over;
 
-static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     handled++;
     return HT_OK;
 }
 
 /* Keeps the link up until the threads have cast to the actor that has ended. */
-static void await_attempts(ht_actor *self, const ht_exit *why)
+static void await_attempts(ht_actor *, const ht_exit *)
 {
     unsigned long before = attempts;
 
-    (void)self, (void)why;
     WAIT_FOR(attempts > before + 10);
 }
 
@@ -216,21 +212,18 @@ TEST(test_a_forwarded_background_poll_is_not_waited_for)
 static atomic_bool is_saved;
 
 /* Returns when the node has started to stop. */
-static void save(void *arg)
+static void save(void *)
 {
-    (void)arg;
     WAIT_FOR(log_has(&lines, "HT-NODE-LEAVES"));
 }
 
-static void note_saved(ht_actor *self, void *arg)
+static void note_saved(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     is_saved = true;
 }
 
-static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err work(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg, (void)call;
     return ht_block(self, save, note_saved, NULL, NULL);
 }
 

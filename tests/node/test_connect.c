@@ -21,7 +21,7 @@ static void converse(const ht_config *ca,
 {
     ht_node *a = node_start(ca);
     ht_node *b = node_start(cb);
-    struct echo echo = {0};
+    struct echo echo = {};
     const size_t sizes[] = {0, 5, 4096, 4097, 16384, 65536, sizeof(big)};
     char buf[64];
     ht_ref ref;
@@ -196,7 +196,7 @@ TEST(test_one_port_accepts_every_kind_of_encryption)
     char *dir = temp_dir();
     struct ca authority;
     struct cert_files files;
-    struct echo echo = {0};
+    struct echo echo = {};
     char buf[64];
     ht_node *b;
 

@@ -212,11 +212,10 @@ struct resumes {
 };
 
 static void
-note_resume(ht_log_level level, const char *id, const char *text, void *arg)
+note_resume(ht_log_level, const char *id, const char *text, void *arg)
 {
     struct resumes *resumes = arg;
 
-    (void)level;
     if (getenv("TEST_LOG") != NULL) {
         fprintf(stderr, "%s %s\n", id, text);
     }
@@ -242,10 +241,10 @@ static void run(ht_encryption encryption, bool both_dial)
 {
     const char *wanted = getenv("HT_CUTS");
     unsigned cuts = wanted == NULL ? CUTS : (unsigned)atoi(wanted);
-    struct resumes resumes = {0};
+    struct resumes resumes = {};
     ht_config ca = node_config("a", encryption, NULL);
     ht_config cb = node_config("b", encryption, NULL);
-    struct counter counter = {0};
+    struct counter counter = {};
     struct relay to_b, to_a;
     ht_node *a, *b;
     uint64_t sent = 0;

@@ -192,7 +192,7 @@ static void over_tls(const char *dialler, const char *acceptor, ht_err want)
                                   .timeout_ms = PATIENCE_MS};
     char *dir = temp_dir(), address[64];
     struct log log = LOG_INIT;
-    struct echo echo = {0};
+    struct echo echo = {};
     ht_node *nodes[2];
     struct ca ca;
 
@@ -290,7 +290,7 @@ TEST(test_a_dense_stream_is_left_to_gather)
     struct log log = LOG_INIT;
     const struct two t = connect_two(&log);
     struct hti_conn *conn = t.conns[0];
-    struct echo echo = {0};
+    struct echo echo = {};
 
     (void)echo_spawn(t.nodes[0], &echo);
     CHECK(!rests_after(&t, 40, 5000));

@@ -16,9 +16,8 @@ struct reader {
     _Atomic bool calls, refills;
 };
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *arg)
 {
-    (void)self;
     CHECK_OK(reply->err);
     ((struct reader *)arg)->answers++;
 }
@@ -65,7 +64,7 @@ TEST(test_watchers_gather_and_part)
               cb = node_config("b", HT_ENCRYPT_NONE, &log);
     struct reader readers[2] = {{.sched = 1, .calls = true},
                                 {.sched = 0, .calls = true}};
-    struct echo echo = {0};
+    struct echo echo = {};
     ht_node *a, *b;
     char address[64];
 

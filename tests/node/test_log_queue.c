@@ -8,9 +8,8 @@
 
 static struct hti_log_queue queue;
 
-static size_t tell_lost(char *buf, size_t len, size_t lost, void *arg)
+static size_t tell_lost(char *buf, size_t len, size_t lost, void *)
 {
-    (void)arg;
     return (size_t)snprintf(buf, len, "lost %zu\n", lost);
 }
 

@@ -13,27 +13,21 @@
 static char home[4096], scratch[] = "/tmp/ht-machine-XXXXXX";
 
 /* The tests run in a scratch directory, so their mount points are relative. */
-static int enter(void **state)
+static int enter(void **)
 {
-    (void)state;
     memset(strrchr(scratch, '-') + 1, 'X', 6);
     return getcwd(home, sizeof(home)) != NULL && mkdtemp(scratch) != NULL
                ? chdir(scratch)
                : -1;
 }
 
-static int
-remove_one(const char *path, const struct stat *st, int type, struct FTW *at)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)st;
-    (void)type;
-    (void)at;
     return remove(path);
 }
 
-static int leave(void **state)
+static int leave(void **)
 {
-    (void)state;
     return chdir(home) | nftw(scratch, remove_one, 8, FTW_DEPTH | FTW_PHYS);
 }
 

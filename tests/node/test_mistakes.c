@@ -13,9 +13,8 @@ static ht_config config;
 static char address[64];
 static ht_reply reply;
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     config = node_config("b", HT_ENCRYPT_DEFAULT, &lines);
     peer = node_start(&config);
     (void)node_address(peer, address);
@@ -23,9 +22,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_node_free(node);
     ht_node_free(peer);
     node = NULL;
@@ -87,9 +85,8 @@ TEST(test_another_cluster_is_named_as_a_cause)
     check_text(ht_start_error(), "another cluster or fast_kdf");
 }
 
-static ht_err call_itself(ht_actor *self, void *arg)
+static ht_err call_itself(ht_actor *self, void *)
 {
-    (void)arg;
     (void)!ht_call_wait(node, ht_self(self), "Ask", NULL, 0, 10, &reply);
     return HT_OK;
 }
@@ -225,11 +222,10 @@ TEST(test_an_address_with_a_scheme_and_a_later_success)
     assert_string_equal(ht_start_error(), "");
 }
 
-static ht_err read_a_block(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err read_a_block(ht_actor *, const ht_msg *msg, ht_call)
 {
     ht_reader in = ht_reader_args(msg);
 
-    (void)self, (void)call;
     (void)ht_read_str(&in);
     return ht_read_end(&in);
 }
@@ -277,7 +273,7 @@ TEST(test_the_wrong_thread)
         node, &(ht_actor_spec){.behavior = &behavior, .arg = &other}, NULL));
     log_expect(&lines, "type=ht_connect_wait", "may not wait");
     log_expect_also(&lines, "type=ht_node_drain", "a callback cannot");
-    CHECK_ERR(ht_reply_ok(other, (ht_call){0}, NULL, 0), HT_EINVAL);
+    CHECK_ERR(ht_reply_ok(other, (ht_call){}, NULL, 0), HT_EINVAL);
     log_expect(&lines, "type=ht_reply_ok", "own callbacks");
 }
 
@@ -302,19 +298,17 @@ TEST(test_a_cast_to_all_of_an_address)
 
 /* ---- single-threaded nodes ---------------------------------------------- */
 
-static _Thread_local bool is_driver;
+static thread_local bool is_driver;
 static _Atomic unsigned strays;
 static _Atomic ht_err outcome;
 
-static ht_err tick(ht_actor *self, void *arg)
+static ht_err tick(ht_actor *self, void *)
 {
-    (void)arg;
-    return ht_timer_start(self, 0, 1, NULL, &(ht_timer_id){0});
+    return ht_timer_start(self, 0, 1, NULL, &(ht_timer_id){});
 }
 
-static ht_err on_tick(ht_actor *self, const ht_event *event)
+static ht_err on_tick(ht_actor *, const ht_event *)
 {
-    (void)self, (void)event;
     strays += !is_driver;
     return HT_OK;
 }
@@ -342,7 +336,7 @@ TEST(test_a_worker_only_waits_for_the_driver)
     pthread_t worker;
 
     start_single();
-    CHECK_ERR(ht_call_wait(node, (ht_ref){0}, "Ask", NULL, 0, 0, &reply),
+    CHECK_ERR(ht_call_wait(node, (ht_ref){}, "Ask", NULL, 0, 0, &reply),
               HT_EINVAL);
     check_text(reply.reason, "single-threaded");
     is_driver = true;

@@ -84,7 +84,7 @@ TEST(test_a_file_of_addresses)
 {
     static const char good[] = "\na.example:1\n[::1]:2\nunix:/x";
     static const char want[] = "a.example:1\0[::1]:2\0unix:/x";
-    struct hti_list list = {0};
+    struct hti_list list = {};
 
     CHECK_OK(hti_list_parse(&list, good, sizeof(good) - 1));
     CHECK(list.count == 3 && list.len == sizeof(want));
@@ -126,7 +126,7 @@ TEST(test_srv_records)
         1, 's', 0,    0,    33,   0,    1,    0,    0, 0,   9, 0, 8,  /* */
         0, 1,   0,    2,    0x12, 0x59, 0xc0, 0xff,
     };
-    struct hti_list list = {0};
+    struct hti_list list = {};
 
     CHECK_OK(hti_list_parse_srv(&list, answer, sizeof(answer)));
     CHECK(list.count == 1);
@@ -155,7 +155,7 @@ static void in_order(struct hti_loop_timer *timer, uint64_t now_ms)
 TEST(test_timers_in_order)
 {
     static struct hti_loop_timer timers[TIMERS];
-    struct hti_timers heap = {0};
+    struct hti_timers heap = {};
     uint64_t seed = 12345;
 
     assert_true(hti_timers_next(&heap) == UINT64_MAX);
@@ -187,9 +187,8 @@ TEST(test_timers_in_order)
 
 static struct hti_timers *again_heap;
 
-static void again(struct hti_loop_timer *timer, uint64_t now_ms)
+static void again(struct hti_loop_timer *timer, uint64_t)
 {
-    (void)now_ms;
     fired++;
     hti_timer_set(again_heap, timer, 0);
 }
@@ -197,8 +196,8 @@ static void again(struct hti_loop_timer *timer, uint64_t now_ms)
 /* A timer that sets itself into the past does not keep the loop. */
 TEST(test_timer_that_comes_again)
 {
-    struct hti_timers heap = {0};
-    struct hti_loop_timer timer = {0};
+    struct hti_timers heap = {};
+    struct hti_loop_timer timer = {};
 
     again_heap = &heap;
     fired = 0;

@@ -9,9 +9,8 @@
 static struct log log_ = LOG_INIT;
 static ht_node *node;
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_node_free(node);
     log_fini(&log_);
     return 0;
@@ -127,7 +126,7 @@ static void channel_open(struct channel *c, struct hti_keyring *keys)
 
     c->fd = raw_connect(ht_node_port(node));
     c->sink = (struct hti_sink){.buf = c->unsent, .cap = sizeof(c->unsent)};
-    CHECK_OK(hti_tls_new(&(struct hti_tls_files){0}, &params.tls));
+    CHECK_OK(hti_tls_new(&(struct hti_tls_files){}, &params.tls));
     CHECK_OK(hti_tls_conn_new(&params, &c->conn, &why));
     hti_tls_unref(params.tls);
     while ((state = hti_tls_handshake(c->conn)) == 0) {

@@ -33,7 +33,7 @@ static ht_err read_list(const struct hti_address *from,
         pthread_cond_broadcast(&changed);
     }
     pthread_mutex_unlock(&lock);
-    *ret_list = (struct hti_list){0};
+    *ret_list = (struct hti_list){};
     return hti_list_add(ret_list, from->host);
 }
 
@@ -66,7 +66,7 @@ static void ask(struct asker *asker, const char *text)
     struct hti_address address;
     const char *why;
 
-    *asker = (struct asker){0};
+    *asker = (struct asker){};
     CHECK_OK(hti_address_parse(text, &address, &why));
     CHECK_OK(hti_lookup_start(resolver, &address,
                               &(struct hti_asker){post, done, asker},

@@ -24,7 +24,7 @@ static void each_allocation(ht_encryption encryption)
     ht_config cb = node_config("b", encryption, &log);
     ht_config cc = node_config("c", encryption, &log);
     ht_connect_opts once = {.once = true};
-    struct echo echo = {0};
+    struct echo echo = {};
     unsigned failed = 0;
     ht_node *a, *b, *c;
     char buf[64];
@@ -136,7 +136,7 @@ static int descriptors_child(int in, int out)
     ht_config config = node_config("child", HT_ENCRYPT_COOKIE, &log);
     uint64_t until = clock_ms() + PATIENCE_MS;
     struct rlimit limit;
-    struct echo echo = {0};
+    struct echo echo = {};
     ht_node *node = NULL;
     int port, fd;
 
@@ -196,7 +196,7 @@ static int no_ipv6_child(int in, int out)
         .filter = code,
     };
     ht_config config = node_config("child", HT_ENCRYPT_COOKIE, &log);
-    struct echo echo = {0};
+    struct echo echo = {};
     ht_node *node = NULL;
     int port = 0;
 
@@ -350,7 +350,7 @@ TEST(test_rekeyed_link)
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
     ht_config cb = node_config("b", HT_ENCRYPT_COOKIE, &log);
-    struct echo echo = {0};
+    struct echo echo = {};
     ht_node *a, *b;
     char buf[64];
 

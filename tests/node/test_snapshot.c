@@ -28,16 +28,13 @@ static void run_round(ht_node *node, struct progress *p)
     uint64_t before = p->bytes;
 
     (void)ht_node_poll(node, 0);
-    *p = (struct progress){0};
+    *p = (struct progress){};
     ht_peer_each(node, add_peer, p);
     assert_in_range(p->bytes, 0, before + ROUND_BYTES_MAX);
 }
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
@@ -79,7 +76,7 @@ static void meet(ht_encryption encryption, bool hidden)
     struct log log = LOG_INIT;
     ht_node *hub = start_polled(node_config("hub", encryption, &log), false);
     ht_node *peer = start_polled(node_config("peer", encryption, &log), hidden);
-    struct progress sent = {0}, received = {0};
+    struct progress sent = {}, received = {};
     uint64_t until_ms = clock_ms() + PATIENCE_MS;
 
     fill(hub);

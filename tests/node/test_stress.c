@@ -89,7 +89,7 @@ static ht_dest any_dest(ht_node *node)
 
 static ht_ref any_server(ht_node *node)
 {
-    ht_ref ref = {0};
+    ht_ref ref = {};
 
     (void)!ht_group_pick(node, NULL, "all", false, &ref);
     return ref;
@@ -120,7 +120,7 @@ static void gather(ht_node *node, struct request r)
     to.node = NULL;
     to.all = true;
     (void)!ht_ask_wait(node, &to, "Q", &r, sizeof r, &reply);
-    for (ht_answer a = {0}; ht_answer_next(&reply, &a);) {
+    for (ht_answer a = {}; ht_answer_next(&reply, &a);) {
         check_reply(&a.reply, r.id);
     }
     ht_reply_fini(&reply);
@@ -129,7 +129,7 @@ static void gather(ht_node *node, struct request r)
 static void read_some(ht_node *node, struct request r)
 {
     ht_dest to = any_dest(node);
-    ht_stream stream = {0};
+    ht_stream stream = {};
     ht_reply reply;
 
     to.timeout_ms *= dice(node, 2);
@@ -179,9 +179,8 @@ static void end_one(ht_node *node, struct request r)
                        : HT_OK);
 }
 
-static void see(const ht_actor_info *info, void *arg)
+static void see(const ht_actor_info *info, void *)
 {
-    (void)arg;
     MUST(info->waits_for != NULL);
 }
 
@@ -233,7 +232,7 @@ static void start_timer(ht_actor *self, struct request r)
 static void relate(ht_actor *self, struct request r)
 {
     ht_ref ref = any_server(ht_actor_node(self));
-    ht_monitor_id monitor = {0};
+    ht_monitor_id monitor = {};
 
     (void)!ht_monitor(self, ref, &monitor);
     (void)!ht_link(self, ref);
@@ -383,9 +382,8 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static ht_err init(ht_actor *self, void *arg)
+static ht_err init(ht_actor *self, void *)
 {
-    (void)arg;
     ht_set_state(self, calloc(1, sizeof(struct server)));
     MUST(ht_state(self) != NULL);
     (void)!ht_group_join(ht_actor_node(self), NULL, "all", ht_self(self));
@@ -393,9 +391,8 @@ static ht_err init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     act(self, DEPTH - 2);
     free(ht_state(self));
 }
@@ -525,9 +522,9 @@ static void one_round(bool rests)
     }
     WAIT_FOR(!rests || is_at_rest());
     for (unsigned i = 0; i < 2; i++) {
-        (void)ht_group_cast(nodes[i], NULL, "all", "Q", &(struct request){0},
+        (void)ht_group_cast(nodes[i], NULL, "all", "Q", &(struct request){},
                             sizeof(struct request));
-        ask(nodes[i], (struct request){0});
+        ask(nodes[i], (struct request){});
         ht_node_free(nodes[i]);
     }
     assert_int_equal(owed_drops, 0);

@@ -12,12 +12,11 @@
 enum { PARENT_MESSAGES = 50, CAST_BYTES = 10000 };
 
 /* Answers with the number of casts that fit into its own mailbox. */
-static ht_err measure(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err measure(ht_actor *self, const ht_msg *, ht_call call)
 {
     static const char payload[CAST_BYTES];
     unsigned count = 0;
 
-    (void)msg;
     while (call.id != 0 && count < 1000 &&
            ht_cast(ht_actor_node(self), ht_self(self), "Fill", payload,
                    sizeof(payload)) == HT_OK) {

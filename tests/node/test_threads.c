@@ -27,17 +27,13 @@ static void read_mask(void *mask)
     (void)pthread_sigmask(SIG_BLOCK, NULL, mask);
 }
 
-static void job_done(ht_actor *self, void *arg)
+static void job_done(ht_actor *, void *)
 {
-    (void)self;
-    (void)arg;
     masks_read = true;
 }
 
-static ht_err read_masks(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err read_masks(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     read_mask(&masks[0]);
     return ht_block(self, read_mask, job_done, NULL, &masks[1]);
 }
@@ -85,22 +81,20 @@ TEST(test_the_mask_can_be_inherited)
 
 static ht_ref neighbour;
 
-static ht_err tell_rounding(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err tell_rounding(ht_actor *self, const ht_msg *, ht_call call)
 {
     int mode = fegetround();
 
-    (void)msg;
     (void)fesetround(FE_DOWNWARD);
     return ht_reply_ok(self, call, &mode, sizeof(mode));
 }
 
 /* Answers with the mode that the neighbour saw, and with its own after that. */
-static ht_err round_up(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err round_up(ht_actor *self, const ht_msg *, ht_call call)
 {
     int modes[2];
     ht_reply reply;
 
-    (void)msg;
     (void)fesetround(FE_UPWARD);
     CHECK_OK(ht_call_wait(ht_actor_node(self), neighbour, "", NULL, 0,
                           PATIENCE_MS, &reply));
@@ -138,11 +132,8 @@ TEST(test_rounding_stays_with_its_actor)
 static sem_t gate;
 static _Atomic unsigned passed;
 
-static ht_err wait_at_gate(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err wait_at_gate(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     while (sem_wait(&gate) != 0) {
     }
     passed++;
@@ -154,7 +145,7 @@ TEST(test_links_go_on_when_no_thread_is_left_for_actors)
     static const ht_behavior blocker = {.handle = wait_at_gate};
     struct log log = LOG_INIT;
     ht_config config = node_config("b", HT_ENCRYPT_NONE, &log);
-    struct echo echo = {0};
+    struct echo echo = {};
     ht_node *a, *b;
     char buf[64];
 

@@ -36,29 +36,26 @@ static struct hti_loop *loop;
 static struct hti_io hot;
 static atomic_bool was_read, has_worked;
 
-static void do_work(struct hti_work *work)
+static void do_work(struct hti_work *)
 {
-    (void)work;
     has_worked = true;
 }
 
 /* Like the first read from shared memory, it reports no activity. */
-static void read_hot(struct hti_io *io, int events)
+static void read_hot(struct hti_io *io, int)
 {
     static struct hti_work work = {.run = do_work};
 
-    (void)events;
     hti_io_fini(io);
     hti_loop_defer(loop, &work);
     was_read = true;
 }
 
-static void make_hot(struct hti_task *task)
+static void make_hot(struct hti_task *)
 {
-    (void)task;
     hti_io_init(&hot, loop, -1, read_hot);
     hti_io_expect_more(&hot);
-    loop->pauses = (struct hti_pauses){0};
+    loop->pauses = (struct hti_pauses){};
     loop->looks = 0;
 }
 
@@ -89,25 +86,22 @@ static uint64_t count_round(struct hti_server *server, struct hti_loop *own)
     return real_on_round(server, own);
 }
 
-static void count_rounds(struct hti_task *task)
+static void count_rounds(struct hti_task *)
 {
-    (void)task;
     real_on_round = loop->on_round;
     loop->on_round = count_round;
 }
 
-static void note_round(struct hti_task *task)
+static void note_round(struct hti_task *)
 {
-    (void)task;
     round_of_task = rounds_seen + 1;
 }
 
 /* The message "wake" also wakes the loop, after the task has been posted. */
-static ht_err post_task(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err post_task(ht_actor *, const ht_msg *msg, ht_call)
 {
     static struct hti_task task = {.run = note_round};
 
-    (void)self, (void)call;
     hti_loop_post(loop, &task);
     if (strcmp(ht_msg_variant(msg), "wake") == 0) {
         hti_loop_wake(loop);
@@ -170,9 +164,8 @@ static ht_err start_due_timer(ht_actor *self, void *arg)
     return ht_timer_start(self, 0, 0, arg, NULL);
 }
 
-static ht_err start_next_timer(ht_actor *self, const ht_event *event)
+static ht_err start_next_timer(ht_actor *self, const ht_event *)
 {
-    (void)event;
     return ++timers_fired < TIMERS ? start_due_timer(self, NULL) : HT_OK;
 }
 
@@ -191,7 +184,7 @@ TEST(test_a_timer_that_is_due_does_not_set_the_kernels_timer)
     log_fini(&lines);
 }
 
-static _Thread_local unsigned yields;
+static thread_local unsigned yields;
 
 HT_API int sched_yield(void)
 {
@@ -204,9 +197,8 @@ static ht_err answer_timer(ht_actor *self, const ht_event *event)
     return ht_reply_ok(self, (ht_call){(uintptr_t)event->u.timer.arg}, NULL, 0);
 }
 
-static ht_err answer_later(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err answer_later(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return ht_timer_start(self, 2, 0, (void *)(uintptr_t)call.id, NULL);
 }
 
@@ -230,7 +222,7 @@ static void *make_calls(void *arg)
     node = node_start(&config);
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &slow}, &to.ref));
     CHECK(pthread_setschedparam(pthread_self(), series->policy,
-                                &(struct sched_param){0}) == 0);
+                                &(struct sched_param){}) == 0);
     yields = 0;
     for (unsigned i = 0; i < 20; i++) {
         CHECK_OK(ht_ask_wait(node, &to, "Get", NULL, 0, &reply));

@@ -14,13 +14,11 @@ struct reader {
     _Atomic unsigned bytes;
 };
 
-static ht_err reader_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err reader_ready(ht_actor *, int fd, int, void *arg)
 {
     struct reader *r = arg;
     char byte;
 
-    (void)self;
-    (void)events;
     atomic_fetch_add(&r->looks, 1);
     if (r->may_read && read(fd, &byte, 1) == 1) {
         atomic_fetch_add(&r->bytes, 1);
@@ -36,11 +34,10 @@ static ht_err reader_init(ht_actor *self, void *arg)
     return ht_watch(self, r->fd, HT_READ, reader_ready, r);
 }
 
-static ht_err reader_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err reader_handle(ht_actor *self, const ht_msg *, ht_call call)
 {
     struct reader *r = ht_state(self);
 
-    (void)msg;
     r->may_read = true;
     return call.id != 0 ? ht_reply_ok(self, call, NULL, 0) : HT_OK;
 }
@@ -55,9 +52,9 @@ TEST(test_descriptor_that_stays_readable)
     };
     struct log log = LOG_INIT;
     ht_config config = node_config("a", HT_ENCRYPT_NONE, &log);
-    struct reader r = {0};
-    struct echo echo = {0};
-    ht_reply reply = {0};
+    struct reader r = {};
+    struct echo echo = {};
+    ht_reply reply = {};
     ht_node *node;
     ht_ref ref;
     int fds[2];

@@ -136,7 +136,7 @@ static void add_devices(struct load *load)
 
 struct load model_mix(uint64_t seed)
 {
-    struct load load = {0};
+    struct load load = {};
 
     dice = splitmix(~seed);
     if (seed % 4 == 0) {

@@ -6,7 +6,6 @@
 #ifndef TESTS_OVERLOAD_MODEL_H
 #define TESTS_OVERLOAD_MODEL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { THREADS = 2, GROUPS_MAX = 4, CLASSES_MAX = 8 };

@@ -164,12 +164,11 @@ static void forget_queue(void)
     own = NULL;
 }
 
-static int reset(void **state)
+static int reset(void **)
 {
-    (void)state;
     forget_queue();
     shared = NULL;
-    call = (struct hti_queued_call){0};
+    call = (struct hti_queued_call){};
     now_ms = 1000000;
     return 0;
 }

@@ -27,7 +27,7 @@ static void check_payload(size_t n, size_t step, bool direct)
     uint8_t *stream = stream_of(n, &left);
     const uint8_t *at = stream;
     struct hti_reader reader;
-    struct hti_payload payload = {0};
+    struct hti_payload payload = {};
     int got = 0;
 
     hti_reader_init(&reader, n);

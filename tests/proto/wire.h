@@ -49,7 +49,7 @@ static inline struct bytes vector(const char *id)
         }
     }
     fail_msg("no vector %s", id);
-    return (struct bytes){0};
+    return (struct bytes){};
 }
 
 static inline ht_bytes view(const char *text)

@@ -61,11 +61,10 @@ static void append_change(uint64_t term)
     append(entry);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     struct hts_log_found found;
 
-    (void)state;
     memset(files, 0, sizeof(files));
     for (int i = 0; i < DISKS; i++) {
         disks[i] = (struct hts_disk){.ops = &fuzz_disk_ops, .arg = &files[i]};
@@ -82,9 +81,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     hts_log_free(member_log);
     for (int i = 0; i < DISKS; i++) {
         fuzz_disk_fini(&files[i]);

@@ -24,9 +24,8 @@ static atomic_uint refusals;
 static atomic_bool
     endless; /* a snapshot does not end, and the disk has no limit */
 
-REPLACES_LIBC int statvfs(const char *path, struct statvfs *ret)
+REPLACES_LIBC int statvfs(const char *, struct statvfs *ret)
 {
-    (void)path;
     *ret = (struct statvfs){.f_frsize = KIB, .f_blocks = DISK_BYTES / KIB};
     return 0;
 }
@@ -62,11 +61,10 @@ REPLACES_LIBC ssize_t pwrite(int fd, const void *buf, size_t len, off_t at)
     return syscall(SYS_pwrite64, fd, buf, len, at);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_config config = node_config("one", HT_ENCRYPT_NONE, &log_);
 
-    (void)state;
     memset(command, 'x', sizeof(command) - 1);
     refusals = 0;
     endless = false;
@@ -74,9 +72,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_raft_free(m.raft);
     ht_node_free(m.node);
     remove_dir(m.dir);

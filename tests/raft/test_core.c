@@ -32,30 +32,24 @@ static unsigned answered_reads;
 
 /* ---- the member's surroundings ------------------------------------------- */
 
-static void note_sent(
-    void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
+static void
+note_sent(void *, uint64_t, const char *, const uint8_t *data, size_t len)
 {
     struct hts_wire wire;
 
-    (void)arg, (void)id, (void)node;
     CHECK_OK(hts_wire_decode((ht_bytes){data, len}, &wire));
     sent[wire.kind] = wire;
 }
 
-static void submit(void *arg, struct hts_job *job)
+static void submit(void *, struct hts_job *job)
 {
-    (void)arg;
     CHECK(hts_job_is_log(job));
     STAILQ_INSERT_TAIL(&jobs, job, link);
 }
 
-static void ignore_line(void *arg,
-                        ht_log_level level,
-                        const char *id,
-                        const char *format,
-                        va_list args)
+static void
+ignore_line(void *, ht_log_level, const char *, const char *, va_list)
 {
-    (void)arg, (void)level, (void)id, (void)format, (void)args;
 }
 
 static void finish_writes(void)
@@ -102,7 +96,7 @@ static void create_files(const struct hts_disk *disk)
     CHECK_OK(hts_meta_create(disk, &meta));
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const struct hts_core_ops ops = {note_sent, submit, ignore_line};
     const struct hts_core_config config = {.group = "test",
@@ -113,10 +107,9 @@ static int setup(void **state)
                                            .pending_max = 10,
                                            .snapshot_after_entries = 100,
                                            .snapshot_after_bytes = FILE_BYTES};
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
     struct hts_disk disk;
 
-    (void)state;
     memset(sent, 0, sizeof(sent));
     answered_reads = 0;
     now = (struct hts_when){.us = 1000000, .wall_ms = 1000};
@@ -132,9 +125,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     hts_core_free(core);
     hts_jobs_free(&jobs);
     hts_store_free(store);
@@ -157,7 +149,7 @@ static struct hts_wire message(enum hts_wire_kind kind)
 static void
 deliver_as(const char *node, const uint8_t *secret, struct hts_wire wire)
 {
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     uint64_t from;
 
     hts_wire_prove(&wire, secret);
@@ -252,9 +244,8 @@ static void commit_the_log(void)
     assert_int_equal(hts_core_commit(core), hts_core_last(core));
 }
 
-static void on_ready(void *arg, ht_err err)
+static void on_ready(void *, ht_err err)
 {
-    (void)arg;
     answered_reads += err == HT_OK;
 }
 

@@ -40,11 +40,10 @@ static void set_hurry(bool hurry)
     atomic_store(&hti_server_of(m.node)->hand_over_ms, hurry ? 1 : 0);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     ht_config node = node_config("one", HT_ENCRYPT_NONE, &log_);
 
-    (void)state;
     m = (struct member){.node = node_start(&node), .dir = temp_dir()};
     config = member_config(m.dir, true);
     member_start(&m, &config);
@@ -53,9 +52,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     atomic_store(&hangs, false);
     ht_raft_free(m.raft);
     ht_node_free(m.node);

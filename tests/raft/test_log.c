@@ -37,7 +37,7 @@ static void append(struct hts_log *log,
 
 static void expect(struct disk *d, uint64_t first, uint64_t last)
 {
-    struct hts_cache cache = {0};
+    struct hts_cache cache = {};
     struct hts_log_found found;
     struct hts_log *log = open_log(d, &cache, &found);
 
@@ -58,7 +58,7 @@ static void expect(struct disk *d, uint64_t first, uint64_t last)
 TEST(test_append)
 {
     struct disk d = disk_new();
-    struct hts_cache cache = {0};
+    struct hts_cache cache = {};
     struct hts_log_found found;
     struct hts_log *log = open_log(&d, &cache, &found);
 
@@ -81,7 +81,7 @@ TEST(test_append)
 TEST(test_replaced)
 {
     struct disk d = disk_new();
-    struct hts_cache cache = {0};
+    struct hts_cache cache = {};
     struct hts_log_found found;
     struct hts_log *log = open_log(&d, &cache, &found);
 
@@ -101,7 +101,7 @@ TEST(test_replaced)
 TEST(test_reset_and_trim)
 {
     struct disk d = disk_new();
-    struct hts_cache cache = {0};
+    struct hts_cache cache = {};
     struct hts_log_found found;
     struct hts_log *log = open_log(&d, &cache, &found);
     size_t files;
@@ -147,7 +147,7 @@ TEST(test_every_byte)
                      FILE_BYTES);
     for (uint64_t at = 0; at < end_of_batch[3]; at++) {
         uint8_t bad = good[at] ^ (uint8_t)(1u << at % 8);
-        struct hts_cache cache = {0};
+        struct hts_cache cache = {};
         char where[32];
         ht_err err;
 
@@ -182,7 +182,7 @@ TEST(test_torn)
     for (size_t cut = 0; cut < 3 * 96; cut += 7) {
         struct disk d = disk_new();
         struct hts_log_found found;
-        struct hts_cache cache = {0};
+        struct hts_cache cache = {};
         struct hts_log *log = open_log(&d, NULL, &found);
         static const uint8_t zeros[FILE_BYTES];
         uint64_t at;

@@ -30,7 +30,7 @@ TEST(test_meta)
     struct disk d = disk_new();
     struct hts_meta meta = {
         .id = 5, .group = 6, .term = 7, .vote = 8, .secret = {9}};
-    struct hts_meta read = {0};
+    struct hts_meta read = {};
     uint64_t fsyncs = 0;
 
     CHECK_ERR(hts_meta_read(&d.disk, &read), HT_ENOENT);
@@ -57,7 +57,7 @@ static void write_snapshot(struct disk *d, uint64_t index)
 {
     struct hts_boot boot;
     struct hts_store *store = NULL;
-    struct hts_snap_info info = {0};
+    struct hts_snap_info info = {};
     struct hts_snap_writer writer;
     uint64_t size = 0;
 
@@ -91,7 +91,7 @@ static ht_err collect(void *arg, ht_bytes data)
 TEST(test_snapshot)
 {
     struct disk d = disk_new();
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     struct hts_snap_info info;
     char name[32];
     uint64_t newest = 0;
@@ -202,9 +202,9 @@ TEST(test_wire)
 {
     static const uint8_t secret[HTI_SECRET_BYTES] = {1};
     static const uint8_t other[HTI_SECRET_BYTES] = {2};
-    static const uint8_t none[HTI_SECRET_BYTES] = {0};
-    struct hti_bytes entries = {0};
-    struct hti_bytes buf = {0};
+    static const uint8_t none[HTI_SECRET_BYTES] = {};
+    struct hti_bytes entries = {};
+    struct hti_bytes buf = {};
     struct hts_wire wire = {
         .kind = HTI_WIRE_APPEND, .group = 1, .from = 2, .to = 3, .term = 9};
     struct hts_wire read;
@@ -250,8 +250,8 @@ TEST(test_wire)
 
 static ht_err open_and_close(const char *dir)
 {
-    struct hts_disk disk = {0};
-    struct hts_boot boot = {0};
+    struct hts_disk disk = {};
+    struct hts_boot boot = {};
     struct hts_store *store = NULL;
     ht_err err = hts_disk_open(dir, true, true, &disk);
 
@@ -304,7 +304,7 @@ TEST(test_no_descriptors)
 static unsigned delete_large(struct disk *d, void (*keep)(const char *path))
 {
     int fd = d->disk.ops->open(d->disk.arg, "large", HTI_DISK_CREATE);
-    struct hts_trash trash = {0};
+    struct hts_trash trash = {};
     unsigned steps = 0;
     char path[4096];
 

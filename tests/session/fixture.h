@@ -85,12 +85,10 @@ static inline ht_err side_check_peer(void *arg, const struct hti_hello *peer)
     return side->check_peer;
 }
 
-static inline ht_err
-side_check_challenge(void *arg, uint32_t challenge, bool issued)
+static inline ht_err side_check_challenge(void *arg, uint32_t, bool issued)
 {
     struct side *side = arg;
 
-    (void)challenge;
     side->challenges_seen += !issued;
     side->challenges_issued += issued;
     return issued ? HT_OK : side->check_challenge;
@@ -170,9 +168,8 @@ static inline void side_on_control(void *arg,
 }
 
 static inline void side_on_extension(void *arg,
-                                     const Hardtack__Wire__Extension *m)
+                                     const Hardtack__Wire__Extension *)
 {
-    (void)m;
     ((struct side *)arg)->extensions++;
 }
 

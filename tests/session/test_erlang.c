@@ -10,50 +10,43 @@ static struct hti_frame *again; /* the last message, encoded again */
 static uint64_t again_flags;
 static unsigned messages;
 
-static void on_send(void *arg, const void *frame, size_t len)
+static void on_send(void *, const void *frame, size_t len)
 {
-    (void)arg;
     hti_bytes_put(&sent, frame, len);
 }
 
 static enum hti_admission
-on_name(void *arg, const struct hti_hello *peer, ht_err *ret_why)
+on_name(void *, const struct hti_hello *, ht_err *ret_why)
 {
-    (void)arg, (void)peer;
     *ret_why = HT_OK;
     return HTI_ADMISSION_OK;
 }
 
-static ht_err agree(void *arg, const struct hti_hello *peer)
+static ht_err agree(void *, const struct hti_hello *)
 {
-    (void)arg, (void)peer;
     return HT_OK;
 }
 
-static ht_err on_challenge(void *arg, uint32_t challenge, bool issued)
+static ht_err on_challenge(void *, uint32_t, bool)
 {
-    (void)arg, (void)challenge, (void)issued;
     return HT_OK;
 }
 
-static bool is_connected(void *arg, const char *name)
+static bool is_connected(void *, const char *)
 {
-    (void)arg, (void)name;
     return false;
 }
 
-static ht_err on_erlang(void *arg, const struct hti_erl_control *m)
+static ht_err on_erlang(void *, const struct hti_erl_control *m)
 {
-    (void)arg;
     hti_frame_free(again);
     again = hti_erl_frame(m, again_flags, 0);
     messages++;
     return HT_OK;
 }
 
-static int finish(void **state)
+static int finish(void **)
 {
-    (void)state;
     hti_session_free(session);
     hti_bytes_fini(&sent);
     hti_frame_free(again);

@@ -119,7 +119,7 @@ TEST(test_pongs_tell_how_the_peer_is)
     tick(&a, 1000);
     converse(&a, &b, 1001, SIZE_MAX);
     CHECK(a.health.busy_ms == 8000 && a.health.queued == 5);
-    b.own = (struct hti_health){0};
+    b.own = (struct hti_health){};
     tick(&a, 2000);
     converse(&a, &b, 2001, SIZE_MAX);
     CHECK(a.health.busy_ms == 0 && a.health.queued == 0);

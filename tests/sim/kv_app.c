@@ -105,13 +105,12 @@ static uint64_t member_now_ms(const struct kv_machine *m, struct rsim *sim)
 
 static ht_err kv_apply(void *machine,
                        uint64_t index,
-                       uint64_t time_ms,
+                       uint64_t,
                        ht_bytes command,
                        ht_bytes *ret_result)
 {
     struct kv_machine *m = machine;
 
-    (void)time_ms;
     m->index = index;
     if (command.len == 0) {
         return HT_OK; /* an empty command has no effect */
@@ -163,11 +162,10 @@ static ht_err kv_restore(void *machine, ht_raft_restore what, ht_bytes piece)
     return hts_kv_restore_end(m->kv);
 }
 
-static void kv_role(void *machine, ht_raft_role role, uint64_t term)
+static void kv_role(void *machine, ht_raft_role role, uint64_t)
 {
     struct kv_machine *m = machine;
 
-    (void)term;
     m->leads = role == HT_RAFT_LEADER;
     if (m->leads) {
         hts_kv_clock_lead(&m->clock, m->kv->time_ms,
@@ -188,11 +186,10 @@ static void *machine_new(void *app, unsigned member)
     return m;
 }
 
-static void machine_free(void *app, void *machine)
+static void machine_free(void *, void *machine)
 {
     struct kv_machine *m = machine;
 
-    (void)app;
     hts_kv_free(m->kv);
     free(m);
 }
@@ -361,11 +358,10 @@ static void take(struct sent *sent, ht_bytes answer)
     }
 }
 
-static void on_done(void *arg, ht_err err, ht_bytes result, uint64_t index)
+static void on_done(void *arg, ht_err err, ht_bytes result, uint64_t)
 {
     struct sent *sent = arg;
 
-    (void)index;
     if (err == HT_OK) {
         take(sent, result);
     } else if (sent->client->sequence == sent->sequence) {

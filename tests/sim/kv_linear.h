@@ -11,7 +11,6 @@
 #ifndef TESTS_SIM_KV_LINEAR_H
 #define TESTS_SIM_KV_LINEAR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

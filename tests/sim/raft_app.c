@@ -56,12 +56,11 @@ static ht_err list_apply(void *machine,
                          uint64_t index,
                          uint64_t time_ms,
                          ht_bytes command,
-                         ht_bytes *ret_result)
+                         ht_bytes *)
 {
     struct list_machine *m = machine;
     uint64_t number;
 
-    (void)ret_result;
     memcpy(&number, command.data, 8);
     m->index = index;
     m->count++;
@@ -96,13 +95,12 @@ static ht_err list_open(void *machine, void **ret_cursor)
 
 /* Reads a snapshot: the state, padded so that it takes several chunks. */
 static ht_err
-list_read(void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
+list_read(void *, void *cursor, void *buf, size_t cap, size_t *ret_len)
 {
     struct list_cursor *c = cursor;
     uint8_t *to = buf;
     size_t n = 0;
 
-    (void)machine;
     for (; n < 300 && n < cap && c->at < 2000; n++, c->at++) {
         to[n] = c->at < 24 ? c->state[c->at] : (uint8_t)(c->at * 7);
     }
@@ -110,9 +108,8 @@ list_read(void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
     return HT_OK;
 }
 
-static void list_close(void *machine, void *cursor)
+static void list_close(void *, void *cursor)
 {
-    (void)machine;
     free(cursor);
 }
 
@@ -149,11 +146,10 @@ static ht_err list_restore(void *machine, ht_raft_restore what, ht_bytes piece)
     return HT_OK;
 }
 
-static void *machine_new(void *app, unsigned member)
+static void *machine_new(void *app, unsigned)
 {
     struct list_machine *m = calloc(1, sizeof(*m));
 
-    (void)member;
     if (m == NULL) {
         abort();
     }
@@ -161,19 +157,17 @@ static void *machine_new(void *app, unsigned member)
     return m;
 }
 
-static void machine_free(void *app, void *machine)
+static void machine_free(void *, void *machine)
 {
-    (void)app;
     free(machine);
 }
 
-static void on_done(void *arg, ht_err err, ht_bytes result, uint64_t index)
+static void on_done(void *arg, ht_err err, ht_bytes, uint64_t index)
 {
     struct asked *asked = arg;
     struct list_app *app = asked->app;
     struct command *c = &app->commands[asked->number - 1];
 
-    (void)result;
     if (err == HT_OK) {
         if (index <= asked->seen || c->index != index) {
             rsim_breach(asked->sim,
@@ -232,7 +226,7 @@ ask(struct list_app *app, struct rsim *sim, unsigned member)
 static void propose(struct list_app *app, struct rsim *sim, unsigned member)
 {
     struct asked *asked = ask(app, sim, member);
-    uint8_t command[600] = {0};
+    uint8_t command[600] = {};
     size_t len = 8 + (size_t)(rsim_random(sim, 10) == 0 ? rsim_random(sim, 592)
                                                         : rsim_random(sim, 40));
 

@@ -83,14 +83,13 @@ static void deliver(struct rsim *sim,
 }
 
 static void
-send(void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
+send(void *arg, uint64_t, const char *node, const uint8_t *data, size_t len)
 {
     struct rsim_member *m = arg;
     struct rsim *sim = m->sim;
     unsigned copies = 1;
     unsigned to = 0;
 
-    (void)id;
     while (to < sim->count && strcmp(sim->members[to].name, node) != 0) {
         to++;
     }
@@ -123,16 +122,12 @@ static void on_finished(struct sim_drive *drive)
                   .kind = RSIM_DONE, .member = m->number, .life = m->life});
 }
 
-static void __attribute__((format(printf, 4, 0))) say(void *arg,
-                                                      ht_log_level level,
-                                                      const char *id,
-                                                      const char *format,
-                                                      va_list args)
+static void __attribute__((format(printf, 4, 0)))
+say(void *arg, ht_log_level, const char *id, const char *format, va_list args)
 {
     struct rsim_member *m = arg;
     char text[512];
 
-    (void)level;
     (void)vsnprintf(text, sizeof(text), format, args);
     sim_note(&m->sim->base, "%u %s %s", m->number, id, text);
     /* The injected faults never lose durable entries or damage a snapshot, so
@@ -312,7 +307,7 @@ open_member(struct rsim *sim, struct rsim_member *m, struct hts_boot *boot)
 void rsim_start_member(struct rsim *sim, unsigned i)
 {
     struct rsim_member *m = &sim->members[i];
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
     struct hts_core_config config = {
         .group = "sim",
         .node = m->name,
@@ -374,11 +369,10 @@ void rsim_start_member(struct rsim *sim, unsigned i)
     rsim_after(sim, m, hts_core_start(m->core, rsim_when(m)));
 }
 
-static void see_oldest(const char *name, uint64_t size, void *arg)
+static void see_oldest(const char *name, uint64_t, void *arg)
 {
     struct rsim_member *m = arg;
 
-    (void)size;
     if (strncmp(name, "log-0", 5) == 0 &&
         (m->flip_name[0] == '\0' || strcmp(name, m->flip_name) < 0)) {
         snprintf(m->flip_name, sizeof(m->flip_name), "%s", name);

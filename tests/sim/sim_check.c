@@ -99,7 +99,7 @@ static void check_found(struct sim_node *n,
                         const char *name)
 {
     ht_ref found = ht_find(n->node, text);
-    ht_ref there = local != NULL ? ht_whereis(local->node, name) : (ht_ref){0};
+    ht_ref there = local != NULL ? ht_whereis(local->node, name) : (ht_ref){};
     char is[320] = "nobody", want[320] = "nobody";
 
     if (!ht_ref_is_none(found)) {
@@ -237,7 +237,7 @@ static ht_ref owner_of(ht_node *node, unsigned key)
     sim_work_group(key % SIM_GROUPS, group);
     return ht_group_route(node, NULL, group, &route, &ref) == HT_OK
                ? ref
-               : (ht_ref){0};
+               : (ht_ref){};
 }
 
 bool sim_check_leaving(struct sim *sim)

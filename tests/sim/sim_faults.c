@@ -28,7 +28,7 @@ void sim_test_faults(const ht_sim_config *config,
                      void (*test)(ht_sim *sim, void *arg))
 {
     counted_test = test;
-    counted = (struct sim_faults){0};
+    counted = (struct sim_faults){};
     ht_sim_test(config, seeds, run_and_count);
     CHECK_OVER_SEEDS(counted.cuts > 0);
     CHECK_OVER_SEEDS(counted.restarts > 0);

@@ -133,7 +133,7 @@ static bool poll_log(const struct database *db,
     }
     put_row(rows,
             (uint64_t[]){db->n, db->saved, anchor, (uint64_t)llabs(age_ms(db))},
-            (ht_bytes){0});
+            (ht_bytes){});
     while (anchor == HTI_KV_ANCHOR_FOUND && n < MIN(last, db->n)) {
         put_entry(rows, &db->log[++n]);
     }
@@ -222,11 +222,10 @@ static ht_err travel(ht_actor *self)
     return ht_timer_start(self, 1 + below(server->delay_ms), 0, NULL, &timer);
 }
 
-static ht_err on_timer(ht_actor *self, const ht_event *event)
+static ht_err on_timer(ht_actor *self, const ht_event *)
 {
     struct driver *driver = ht_state(self);
 
-    (void)event;
     if (driver->statement.database != NULL) {
         arrive(driver);
         return travel(self);
@@ -263,11 +262,10 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return travel(self);
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
     struct driver *driver = ht_state(self);
 
-    (void)why;
     ht_args_fini(&driver->rows);
     free(driver);
 }
@@ -279,19 +277,17 @@ static ht_ref member_of(ht_node *node)
     return ht_whereis(node, "hardtack.raft.kv");
 }
 
-static void note_table(ht_actor *self, void *arg)
+static void note_table(ht_actor *self, void *)
 {
-    (void)arg;
     server->nodes[ht_sim_number(ht_actor_node(self))].table = ht_state(self);
 }
 
-static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+static ht_err start(ht_node *node, const ht_config_file *, void **)
 {
     static const ht_behavior behavior = {
         .handle = handle, .on_event = on_timer, .terminate = terminate};
     struct driver *driver;
 
-    (void)file, (void)ret_part;
     server->sim = ht_sim_of(node);
     if (ht_sim_number(node) >= server->members) {
         return HT_OK;
@@ -312,14 +308,13 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 
 /* Takes snapshots often, so that a member needs one after a few seconds
  * away. */
-static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+static ht_err configure(ht_config_file *file, unsigned node, void *)
 {
     static const char *const lines[][3] = {{"postgres sim", "url", "none"},
                                            {"kv", "postgres", "sim"},
                                            {"kv", "snapshot_entries", "20"}};
     ht_err err = HT_OK;
 
-    (void)arg;
     server->nodes[node].table = NULL;
     for (size_t i = 0; err == HT_OK && node < server->members && i < 3; i++) {
         err = ht_config_set(file, lines[i][0], lines[i][1], lines[i][2]);

@@ -56,9 +56,8 @@ static ht_err worker_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void worker_terminate(ht_actor *self, const ht_exit *why)
+static void worker_terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     free(ht_state(self));
 }
 
@@ -160,11 +159,10 @@ static void check_alone(struct sim_node *n)
     }
 }
 
-static void client_replied(ht_actor *self, const ht_reply *reply, void *arg)
+static void client_replied(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct sim_node *n = arg;
 
-    (void)self;
     check_alone(n);
     sim_books(n)->calls_ended++;
     if (n->sim->options.only_cuts && reply->err == HT_ENODEDOWN) {
@@ -185,7 +183,7 @@ static void client_call(ht_actor *self, struct sim_node *n)
 {
     static const char *const variants[] = {"echo", "echo", "refuse", "never",
                                            "nonsense"};
-    char payload[200] = {0};
+    char payload[200] = {};
     ht_ref to;
 
     if (pick(n, &to) &&
@@ -217,11 +215,10 @@ static ht_err ticker_init(ht_actor *self, void *arg)
     return ht_timer_start(self, ticker->ms, ticker->ms, NULL, &timer);
 }
 
-static ht_err ticker_event(ht_actor *self, const ht_event *event)
+static ht_err ticker_event(ht_actor *self, const ht_event *)
 {
     struct ticker *ticker = ht_state(self);
 
-    (void)event;
     ticker->ticks++;
     return HT_OK;
 }
@@ -397,12 +394,11 @@ static void client_cast(ht_actor *self, struct sim_node *n)
     free(payload);
 }
 
-static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct sim_node *n = ht_state(self);
     const char *what = ht_msg_variant(msg);
 
-    (void)call;
     check_alone(n);
     if (strcmp(what, "call") == 0) {
         client_call(self, n);

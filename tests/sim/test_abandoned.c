@@ -40,7 +40,7 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior behavior = {.handle = handle};
     ht_pool_spec one = {.worker = {.behavior = &behavior, .waits = true},
@@ -49,7 +49,6 @@ static ht_err start(ht_node *node, void *arg)
                         pool = {
                             .name = "pool", .behavior = &ht_pool, .arg = &one};
 
-    (void)arg;
     CHECK_OK(ht_spawn(node, &desk, NULL));
     return ht_spawn(node, &pool, NULL);
 }

@@ -116,9 +116,8 @@ static void start_traffic(void)
     }
 }
 
-static bool has_ended(void *arg)
+static bool has_ended(void *)
 {
-    (void)arg;
     return downs == SENDERS * (is_stuck ? RECEIVERS - 1 : RECEIVERS);
 }
 
@@ -175,11 +174,10 @@ static uint64_t casts_accepted(void)
     return accepted;
 }
 
-static ht_err cast_burst(ht_actor *self, void *arg)
+static ht_err cast_burst(ht_actor *self, void *)
 {
     uint64_t before = casts_accepted();
 
-    (void)arg;
     for (unsigned i = 0; i < BURST_ROUNDS * RECEIVERS; i++) {
         cast_item(self, changing.senders, i % RECEIVERS, 40);
         on_progress(self);
@@ -189,9 +187,8 @@ static ht_err cast_burst(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static bool has_burst_arrived(void *arg)
+static bool has_burst_arrived(void *)
 {
-    (void)arg;
     for (unsigned i = is_stuck ? 1 : 0; i < RECEIVERS; i++) {
         if (changing.receivers[i].casts[0] != BURST_ROUNDS) {
             return false;
@@ -218,9 +215,8 @@ TEST(test_the_slowest_link_carries_the_longest_bundles_before_a_drain)
     ht_sim_free(sim);
 }
 
-static bool has_parked(void *arg)
+static bool has_parked(void *)
 {
-    (void)arg;
     return first_link()->flow.parked_bytes > 1000;
 }
 
@@ -271,11 +267,10 @@ TEST(test_a_bundle_that_cannot_be_taken_apart_keeps_its_order)
 static ht_ref pairs[PEERS][2];
 static unsigned sent[PEERS][2];
 
-static ht_err cast_to_all_peers(ht_actor *self, void *arg)
+static ht_err cast_to_all_peers(ht_actor *, void *)
 {
     unsigned peer = 0;
 
-    (void)self, (void)arg;
     for (unsigned i = 0; i < 4000; i++) {
         const unsigned args[] = {peer, sent[peer][i % 2]++};
 
@@ -317,12 +312,11 @@ TEST(test_nodes_that_share_a_packer_get_their_own_casts)
 
 /* ---- the number of a callback ------------------------------------------- */
 
-static ht_err note_callback(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err note_callback(ht_actor *self, const ht_msg *, ht_call)
 {
     uint64_t *numbers = ht_state(self);
     uint32_t own = ht_send_as(ht_sender_id(1));
 
-    (void)msg, (void)call;
     MUST(hti_sender_callback(near) == 0);
     (void)ht_send_as(own);
     numbers[1] = numbers[0];

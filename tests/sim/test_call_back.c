@@ -22,49 +22,43 @@ static ht_ref settings;
 static ht_call job;
 static ht_err job_err, called_back_err, cast_back_err, bystander_err;
 
-static void store_error(ht_actor *self, const ht_reply *reply, void *ret_err)
+static void store_error(ht_actor *, const ht_reply *reply, void *ret_err)
 {
-    (void)self;
     *(ht_err *)ret_err = reply->err;
 }
 
-static ht_err reply_at_once(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err reply_at_once(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_ok(self, call, NULL, 0);
     return HT_OK;
 }
 
-static ht_err order_job(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err order_job(ht_actor *self, const ht_msg *, ht_call)
 {
     const ht_dest to = {.name = plan->service == ENTITY ? "job/1" : "service",
                         .timeout_ms = DRAIN_MS};
 
-    (void)msg, (void)call;
     return ht_ask_async(self, &to, "Job", NULL, 0, store_error, &job_err, NULL);
 }
 
 /* ---- the service -------------------------------------------------------- */
 
-static ht_err start_job(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err start_job(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     job = call;
     return ht_timer_start(self, WORK_MS, 0, NULL, NULL);
 }
 
-static void finish_job(ht_actor *self, const ht_reply *reply, void *arg)
+static void finish_job(ht_actor *self, const ht_reply *reply, void *)
 {
-    (void)arg;
     called_back_err = reply->err;
     (void)ht_reply_ok(self, job, NULL, 0);
 }
 
-static ht_err call_back(ht_actor *self, const ht_event *event)
+static ht_err call_back(ht_actor *self, const ht_event *)
 {
     const ht_dest to = {.ref = settings, .tries = plan->tries};
 
-    (void)event;
     cast_back_err = ht_cast(ht_actor_node(self), settings, "Note", NULL, 0);
     return ht_ask_async(self, &to, "Get", NULL, 0, finish_job, NULL, NULL);
 }
@@ -112,11 +106,10 @@ static ht_err start_timer(ht_actor *self, void *arg)
     return ht_timer_start(self, WORK_MS - 500, 0, arg, NULL);
 }
 
-static ht_err call_too(ht_actor *self, const ht_event *event)
+static ht_err call_too(ht_actor *self, const ht_event *)
 {
     const ht_dest to = {.ref = settings, .tries = plan->tries};
 
-    (void)event;
     return ht_ask_async(self, &to, "Get", NULL, 0, store_error, &bystander_err,
                         NULL);
 }

@@ -100,9 +100,8 @@ call(ht_sim *sim, const char *name, const char *variant, uint32_t ms)
     return err;
 }
 
-static void deadlines(ht_sim *sim, void *arg)
+static void deadlines(ht_sim *sim, void *)
 {
-    (void)arg;
     ht_sim_run(sim, 10000);
     HT_SIM_OK(sim, call(sim, "w", "ToEntity", 4000));
     HT_SIM_CHECK(sim, left_ms > 2000 && left_ms <= 4000);
@@ -125,9 +124,8 @@ static bool has_read(void *count)
     return read_items >= *(uint32_t *)count;
 }
 
-static void streams(ht_sim *sim, void *arg)
+static void streams(ht_sim *sim, void *)
 {
-    (void)arg;
     read_items = 0;
     HT_SIM_OK(sim,
               ht_cast_name(ht_sim_node(sim, 0), NULL, "w", "Read", NULL, 0));

@@ -12,9 +12,8 @@ static ht_sim *sim;
 static ht_ref youngest;
 static unsigned living, handled;
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
-    (void)arg;
     living++;
     if (strtol(ht_spawn_args(self).data, NULL, 10) == CHILDREN - 1) {
         youngest = ht_self(self);
@@ -22,9 +21,8 @@ static ht_err child_init(ht_actor *self, void *arg)
     return ht_group_join(ht_actor_node(self), NULL, "workers", ht_self(self));
 }
 
-static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call)
 {
-    (void)call;
     if (strcmp(ht_msg_variant(msg), "Slow") == 0) {
         CHECK_OK(ht_sleep(self, 1000));
     }
@@ -32,14 +30,13 @@ static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void child_end(ht_actor *self, const ht_exit *why)
+static void child_end(ht_actor *, const ht_exit *why)
 {
-    (void)self;
     CHECK(why->kind == HT_EXIT_SHUTDOWN);
     living--;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const ht_behavior child = {
         .init = child_init, .handle = child_handle, .terminate = child_end};
@@ -47,7 +44,6 @@ static int setup(void **state)
     ht_child_spec children[CHILDREN];
     char ids[CHILDREN][12] = {""};
 
-    (void)state;
     handled = 0;
     CHECK_OK(ht_sim_new(
         &(ht_sim_config){.seed = 1, .nodes = 3, .latency_ms = 1}, &sim));
@@ -73,9 +69,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_sim_free(sim);
     return 0;
 }

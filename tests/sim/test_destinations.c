@@ -70,11 +70,10 @@ static ht_err send_as_actor(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void through_cuts(ht_sim *sim, void *arg)
+static void through_cuts(ht_sim *sim, void *)
 {
     static const ht_behavior sender = {.init = send_as_actor};
 
-    (void)arg;
     memset(due, 0, sizeof(due));
     HT_SIM_OK(sim, ht_spawn(ht_sim_node(sim, 0), &slow, NULL));
     ht_sim_run(sim, 200);
@@ -97,20 +96,18 @@ TEST(test_nothing_is_lost_or_reordered_by_cuts)
     ht_sim_test(&(ht_sim_config){.nodes = SENDERS}, 10, through_cuts);
 }
 
-static ht_err sleep_forever(ht_actor *self, void *arg)
+static ht_err sleep_forever(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_sleep(self, HT_INFINITE);
 }
 
-static void to_a_node_that_dies(ht_sim *sim, void *arg)
+static void to_a_node_that_dies(ht_sim *sim, void *)
 {
     static const ht_behavior stuck = {.init = sleep_forever};
     ht_dest to = {.name = "slow", .node = "n1@sim", .timeout_ms = 500};
     ht_node *node = ht_sim_node(sim, 0);
     ht_actor_spec spec = slow;
 
-    (void)arg;
     spec.behavior = &stuck;
     HT_SIM_OK(sim, ht_spawn(ht_sim_node(sim, 1), &spec, NULL));
     HT_SIM_OK(sim, send_notes(node, &to, 0));
@@ -129,24 +126,22 @@ TEST(test_the_wait_ends_with_the_link)
 /* ---- entities ----------------------------------------------------------- */
 
 /* The caller's node keeps four casts for one entity, and drops the rest. */
-static ht_err start_entities(ht_node *node, void *arg)
+static ht_err start_entities(ht_node *node, void *)
 {
     const ht_entity_type type = {
         .actor = {.name = "cart", .behavior = &counter, .waits = true},
         .shards = 2};
     ht_err err = ht_entity_start(node, &(ht_entity_config){.calls_max = 16});
 
-    (void)arg;
     return err == HT_OK && ht_sim_number(node) == 0
                ? ht_entity_host(node, &type)
                : err;
 }
 
-static void to_an_entity(ht_sim *sim, void *arg)
+static void to_an_entity(ht_sim *sim, void *)
 {
     ht_node *node = ht_sim_node(sim, 1);
 
-    (void)arg;
     memset(due, 0, sizeof(due));
     ht_sim_run(sim, 3000);
     HT_SIM_OK(sim, send_notes(node, &(ht_dest){.name = "cart/alice"}, 0));
@@ -180,12 +175,11 @@ static void check_holder(ht_sim *sim, const ht_dest *to, const char *want)
     ht_stream_close(node, stream);
 }
 
-static void to_a_singleton(ht_sim *sim, void *arg)
+static void to_a_singleton(ht_sim *sim, void *)
 {
     const ht_dest to = {
         .global = "slow", .tries = HT_INFINITE, .timeout_ms = 30000};
 
-    (void)arg;
     memset(due, 0, sizeof(due));
     HT_SIM_OK(sim, ht_singleton_start(ht_sim_node(sim, 1), &slow));
     HT_SIM_OK(sim, send_notes(ht_sim_node(sim, 0), &to, 0));
@@ -206,13 +200,12 @@ TEST(test_a_global_name_follows_its_holder)
     ht_sim_test(&(ht_sim_config){.nodes = 3, .members = 1}, 3, to_a_singleton);
 }
 
-static void to_a_name_that_is_given_up(ht_sim *sim, void *arg)
+static void to_a_name_that_is_given_up(ht_sim *sim, void *)
 {
     ht_node *node = ht_sim_node(sim, 0), *far = ht_sim_node(sim, 1);
     ht_probe *holder = ht_probe_new(sim, 1, NULL);
     const ht_dest to = {.name = "global:a/b"};
 
-    (void)arg;
     HT_SIM_OK(sim, ht_register_global(far, "a/b", ht_probe_ref(holder), NULL));
     ht_sim_run(sim, 200);
     HT_SIM_OK(sim, ht_cast_wait(node, &to, "Hello", NULL, 0));
@@ -246,14 +239,13 @@ static ht_err act_forever(ht_actor *self, void *result)
     return HT_OK;
 }
 
-static void acts(ht_sim *sim, void *arg)
+static void acts(ht_sim *sim, void *)
 {
     static const ht_behavior caller = {.init = act_forever};
     ht_node *node = ht_sim_node(sim, 0);
     ht_ref ref = ht_probe_ref(ht_probe_new(sim, 0, NULL));
     ht_err result = HT_OK;
 
-    (void)arg;
     CHECK_ERR(ht_act_wait(node, NULL, NULL), HT_EINVAL);
     CHECK_ERR(ht_act_wait(node, fail_with_a_link, &ref), HT_ETIMEDOUT);
     ht_sim_run(sim, 1);
@@ -270,7 +262,7 @@ static void acts(ht_sim *sim, void *arg)
 
 TEST(test_a_function_runs_as_an_actor)
 {
-    ht_sim_test(&(ht_sim_config){0}, 1, acts);
+    ht_sim_test(&(ht_sim_config){}, 1, acts);
 }
 
 CHECK_MAIN(NULL, NULL)

@@ -37,20 +37,18 @@ TEST(test_the_front_avoids_a_silent_member)
 
 static uint64_t calls, longest_ms;
 
-static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err answer(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_ok(self, call, NULL, 0);
     return HT_OK;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior behavior = {.handle = answer};
     const ht_entity_type type = {.actor = {.name = "e", .behavior = &behavior},
                                  .shards = 6};
 
-    (void)arg;
     CHECK_OK(ht_entity_start(node, NULL));
     return ht_sim_number(node) < MEMBERS ? ht_entity_host(node, &type) : HT_OK;
 }
@@ -64,11 +62,10 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *began_ms)
     longest_ms = ms > longest_ms ? ms : longest_ms;
 }
 
-static ht_err call_next(ht_actor *self, void *arg)
+static ht_err call_next(ht_actor *self, void *)
 {
     char name[16];
 
-    (void)arg;
     snprintf(name, sizeof(name), "e/%u", (unsigned)(calls++ % ENTITIES));
     return ht_call_name_async(self, NULL, name, "x", NULL, 0, 0, on_reply,
                               (void *)(uintptr_t)ht_now_ms(ht_actor_node(self)),
@@ -94,9 +91,8 @@ static void cut_it_off(ht_sim *sim)
 
 static void (*faults[])(ht_sim *sim) = {kill_it, freeze_it, cut_it_off};
 
-static void check_leads(const ht_sample *sample, void *arg)
+static void check_leads(const ht_sample *sample, void *)
 {
-    (void)arg;
     CHECK(strcmp(sample->name, "hardtack_store_is_leader") != 0 ||
           sample->value == 1);
 }

@@ -39,12 +39,11 @@ static ht_err monitor_drops(ht_actor *self, void *arg)
     return ht_monitor_drops(self);
 }
 
-static ht_err hear(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err hear(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct subscriber *s = ht_state(self);
     unsigned head[2];
 
-    (void)call;
     memcpy(head, ht_msg_args(msg).data, sizeof(head));
     HT_SIM_CHECK(sim, head[1] == s->next[head[0]] ||
                           (head[1] > s->next[head[0]] && s->gaps > 0));
@@ -83,16 +82,14 @@ static ht_err publish(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static bool knows_all(void *arg)
+static bool knows_all(void *)
 {
-    (void)arg;
     return ht_group_members(ht_sim_node(sim, 0), HT_GATEWAY_SCOPE, "news", NULL,
                             0) == SUBSCRIBERS;
 }
 
-static bool has_finished(void *arg)
+static bool has_finished(void *)
 {
-    (void)arg;
     return finished == publishers;
 }
 
@@ -153,18 +150,16 @@ static void check_subscribers(void)
     }
 }
 
-static void flood(ht_sim *given, void *arg)
+static void flood(ht_sim *given, void *)
 {
-    (void)arg;
     sim = given;
     run_publishers(ht_sim_random(sim, 2) == 0 ? 1 : PUBLISHERS_MAX);
     check_subscribers();
     HT_SIM_CHECK(sim, ht_sim_node(sim, 0)->relations->count == 0);
 }
 
-static void flood_and_stop(ht_sim *given, void *arg)
+static void flood_and_stop(ht_sim *given, void *)
 {
-    (void)arg;
     sim = given;
     run_publishers(1);
     ht_sim_stop(sim, 0);
@@ -201,7 +196,7 @@ TEST(test_a_node_reports_its_gaps_before_it_stops)
 }
 
 /* Sends what `hardtack cast --all` sends, until the subscriber is full. */
-static void cast_as_an_operator(ht_sim *given, void *arg)
+static void cast_as_an_operator(ht_sim *given, void *)
 {
     static const ht_behavior behavior = {
         .init = monitor_drops, .handle = hear, .on_event = note_gap};
@@ -211,10 +206,9 @@ static void cast_as_an_operator(ht_sim *given, void *arg)
                                 .mailbox_messages_max = 2};
     Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
     Hardtack__Admin__CallRequest request = HARDTACK__ADMIN__CALL_REQUEST__INIT;
-    unsigned head[2] = {0};
+    unsigned head[2] = {};
     ht_ref ref;
 
-    (void)arg;
     sim = given;
     subscribers[0] = (struct subscriber){.work_ms = 1000};
     HT_SIM_OK(sim, ht_spawn(ht_sim_node(sim, 1), &spec, &ref));

@@ -18,21 +18,18 @@ static void note(char letter)
     seen[strlen(seen)] = letter;
 }
 
-static void on_cancel(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void on_cancel(ht_actor *, ht_call, ht_err state, void *)
 {
-    (void)self, (void)call, (void)arg;
     note(state == HT_ECANCELLED ? 'C' : '?');
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *reply, void *)
 {
-    (void)self, (void)arg;
     note(reply->err == HT_ETIMEDOUT ? 'R' : '?');
 }
 
-static ht_err on_event(ht_actor *self, const ht_event *event)
+static ht_err on_event(ht_actor *, const ht_event *event)
 {
-    (void)self;
     note(event->kind == HT_EVENT_TIMER ? 'T' : '?');
     return HT_OK;
 }
@@ -81,9 +78,8 @@ static void begin(const ht_behavior *behavior)
         &actor));
 }
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     ht_sim_free(sim);
     return 0;
 }
@@ -161,9 +157,8 @@ TEST(test_a_stop_ends_the_hold_with_the_actor)
 
 static uint32_t received;
 
-static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count(ht_actor *self, const ht_msg *msg, ht_call)
 {
-    (void)call;
     CHECK(memcmp(ht_msg_args(msg).data, &received, sizeof(received)) == 0);
     received++;
     return ht_hold(self, ht_sim_random(sim, 4) == 0);

@@ -60,16 +60,15 @@ static uint64_t near(struct victim *v, uint64_t number)
 static ht_err apply(void *machine,
                     uint64_t index,
                     uint64_t time_ms,
-                    ht_bytes command,
+                    ht_bytes,
                     ht_bytes *ret_result)
 {
     struct victim *v = machine;
 
-    (void)command;
     CHECK(index > v->applied);
     v->time_ms = time_ms;
     v->applied = index;
-    *ret_result = (ht_bytes){0};
+    *ret_result = (ht_bytes){};
     return HT_OK;
 }
 
@@ -79,28 +78,24 @@ static ht_err snapshot_open(void *machine, void **ret_cursor)
     return HT_OK;
 }
 
-static ht_err snapshot_read(
-    void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
+static ht_err
+snapshot_read(void *machine, void *, void *buf, size_t cap, size_t *ret_len)
 {
     struct victim *v = machine;
 
-    (void)cursor;
     *ret_len = chance(v, 2) ? cap % 100 : 0;
     memset(buf, 'x', *ret_len);
     return HT_OK;
 }
 
-static void snapshot_close(void *machine, void *cursor)
+static void snapshot_close(void *, void *)
 {
-    (void)machine;
-    (void)cursor;
 }
 
-static ht_err restore(void *machine, ht_raft_restore what, ht_bytes piece)
+static ht_err restore(void *machine, ht_raft_restore what, ht_bytes)
 {
     struct victim *v = machine;
 
-    (void)piece;
     if (what == HT_RAFT_RESTORE_BEGIN) {
         v->applied = 0;
     }
@@ -116,13 +111,11 @@ static const ht_raft_machine table = {.apply = apply,
 /* ---- life --------------------------------------------------------------- */
 
 static void
-send(void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
+send(void *arg, uint64_t, const char *, const uint8_t *data, size_t len)
 {
     struct victim *v = arg;
     struct hts_wire wire;
 
-    (void)id;
-    (void)node;
     if (hts_wire_decode((ht_bytes){data, len}, &wire) != HT_OK) {
         print_error("seed %llu: it says what is no message, kind %u\n",
                     (unsigned long long)v->seed, data[1]);
@@ -144,17 +137,9 @@ static void submit(void *arg, struct hts_job *job)
     }
 }
 
-static void __attribute__((format(printf, 4, 0))) say(void *arg,
-                                                      ht_log_level level,
-                                                      const char *id,
-                                                      const char *format,
-                                                      va_list args)
+static void __attribute__((format(printf, 4, 0)))
+say(void *, ht_log_level, const char *, const char *, va_list)
 {
-    (void)arg;
-    (void)level;
-    (void)id;
-    (void)format;
-    (void)args;
 }
 
 static const struct hts_core_ops ops = {
@@ -187,11 +172,11 @@ static void up(struct victim *v)
                                      .trailing_entries = 5,
                                      .piece_bytes = 200,
                                      .seed = (unsigned)draw(v, UINT32_MAX)};
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
     ht_err err = hts_store_open(&v->disk, FILE_BYTES, false, &boot, &v->store);
 
     /* A member that a probe has silenced takes part again. */
-    boot.meta.loss = (struct hts_loss){0};
+    boot.meta.loss = (struct hts_loss){};
     if (err != HT_OK) {
         print_error("seed %llu: it does not start again: %s\n",
                     (unsigned long long)v->seed, hts_disk_error_message(err));
@@ -237,7 +222,7 @@ static struct hti_bytes some_conf(struct victim *v)
 {
     struct raft_configuration conf;
     struct raft_buffer raw;
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     bool voter = false;
 
     raft_configuration_init(&conf);
@@ -281,14 +266,14 @@ static uint64_t term_near(struct victim *v, uint64_t index, uint64_t most)
 
 static struct hti_bytes some_entries(struct victim *v, struct hts_wire *wire)
 {
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     uint64_t term = wire->u.append.prev_term > 0 ? wire->u.append.prev_term : 1;
 
     wire->u.append.count = (uint32_t)draw(v, 5);
     for (uint32_t i = 0; i < wire->u.append.count; i++) {
         uint8_t type = (uint8_t)(1 + draw(v, 3));
         struct hti_bytes conf =
-            type == HTI_ENTRY_CHANGE ? some_conf(v) : (struct hti_bytes){0};
+            type == HTI_ENTRY_CHANGE ? some_conf(v) : (struct hti_bytes){};
         size_t len = type == HTI_ENTRY_CHANGE ? conf.len : 8 + draw(v, 40);
         struct hts_entry *entry = hts_entry_new(term, type, len);
 
@@ -323,7 +308,7 @@ static struct hti_bytes some_snapshot(struct victim *v, uint64_t index)
         .conf_len = (uint32_t)conf.len,
         .conf = conf.data};
     struct hts_snap_writer writer;
-    struct hti_bytes bytes = {0};
+    struct hti_bytes bytes = {};
     uint64_t size = 0;
     int fd;
 
@@ -342,7 +327,7 @@ static struct hti_bytes some_snapshot(struct victim *v, uint64_t index)
 static void hear(struct victim *v, struct hts_wire *wire)
 {
     static const uint8_t secret[HTI_SECRET_BYTES] = SECRET;
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
     uint64_t from;
     char node[8];
 
@@ -494,25 +479,16 @@ static void hear_something(struct victim *v)
 
 /* ---- what the member itself does ---------------------------------------- */
 
-static void done(void *arg, ht_err err, ht_bytes result, uint64_t index)
+static void done(void *, ht_err, ht_bytes, uint64_t)
 {
-    (void)arg;
-    (void)err;
-    (void)result;
-    (void)index;
 }
 
-static void ready(void *arg, ht_err err)
+static void ready(void *, ht_err)
 {
-    (void)arg;
-    (void)err;
 }
 
-static void changed(void *arg, ht_err err, const char *text)
+static void changed(void *, ht_err, const char *)
 {
-    (void)arg;
-    (void)err;
-    (void)text;
 }
 
 static void act(struct victim *v)

@@ -16,9 +16,8 @@ static ht_sim *sim;
     ((void)state, CHECK_OK(ht_sim_new(&(ht_sim_config){__VA_ARGS__}, &sim)))
 #define NODE(i) ht_sim_node(sim, i)
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     ht_sim_free(sim);
     sim = NULL;
     return 0;
@@ -65,10 +64,8 @@ TEST(test_time_passes_by_hand)
     ht_reply_fini(&reply);
 }
 
-static ht_err spin(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err spin(ht_actor *self, const ht_msg *, ht_call)
 {
-    (void)msg;
-    (void)call;
     return ht_cast(NODE(0), ht_self(self), "", NULL, 0);
 }
 
@@ -186,9 +183,8 @@ TEST(test_a_program_connects_its_nodes)
 static unsigned running, drained;
 static ht_err start_result;
 
-static ht_err part_start(ht_node *node, const ht_config_file *file, void **ret)
+static ht_err part_start(ht_node *node, const ht_config_file *, void **ret)
 {
-    (void)file;
     running++;
     *ret = node;
     return start_result;
@@ -264,18 +260,16 @@ TEST(test_a_start_fails)
 
 static ht_kv *members[3];
 
-static ht_err own_start(ht_node *node, void *arg)
+static ht_err own_start(ht_node *node, void *)
 {
     const ht_kv_config config = {.directory = "/nowhere",
                                  .bootstrap = ht_sim_number(node) == 1};
 
-    (void)arg;
     return ht_kv_start(node, &config, &members[ht_sim_number(node)]);
 }
 
-static void own_stop(ht_node *node, void *arg)
+static void own_stop(ht_node *node, void *)
 {
-    (void)arg;
     ht_kv_free(members[ht_sim_number(node)]);
 }
 
@@ -344,21 +338,17 @@ TEST(test_blocking_work_may_wait)
 
 /* ---- replays, in other processes ---------------------------------------- */
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
-static ht_err start_entities(ht_node *node, void *arg)
+static ht_err start_entities(ht_node *node, void *)
 {
     static const ht_behavior idle = {.handle = ignore};
     const ht_entity_type type = {.actor = {.name = "idle", .behavior = &idle},
                                  .shards = 8};
 
-    (void)arg;
     CHECK_OK(ht_singleton_start(node, &type.actor));
     CHECK_OK(ht_entity_start(node, NULL));
     return ht_entity_host(node, &type);

@@ -38,9 +38,8 @@ static struct {
     unsigned answered, backups, wiped_before, wiped_after;
 } total;
 
-static ht_err write_keys(ht_actor *self, void *arg)
+static ht_err write_keys(ht_actor *self, void *)
 {
-    (void)arg;
     while (ht_sleep(self, ht_sim_random(run.sim, 400)) == HT_OK && !run.over &&
            run.writes < WRITES_MAX) {
         unsigned number = run.writes++;
@@ -57,7 +56,7 @@ static BackupPiece *ask_piece(ht_node *node, const BackupRequest *request)
 {
     ht_args args = HT_ARGS_INIT;
     BackupPiece *piece = NULL;
-    ht_reply reply = {0};
+    ht_reply reply = {};
 
     ht_args_message(&args, &request->base);
     if (ht_args_call_wait(node, ht_whereis(node, "hardtack.kv"), HTI_KV_BACKUP,
@@ -93,11 +92,10 @@ static void check_backup(const BackupPiece *piece, uint64_t revision)
 }
 
 /* Each backup is left open, so it also meets snapshots and the member's end. */
-static ht_err back_up(ht_actor *self, void *arg)
+static ht_err back_up(ht_actor *self, void *)
 {
     BackupRequest request = HARDTACK__KVLOG__BACKUP_REQUEST__INIT;
 
-    (void)arg;
     while (ht_sleep(self, ht_sim_random(run.sim, 4000)) == HT_OK && !run.over) {
         BackupPiece *piece;
 
@@ -113,12 +111,11 @@ static ht_err back_up(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior writer = {.init = write_keys};
     static const ht_behavior keeper = {.init = back_up};
 
-    (void)arg;
     if (run.begun) {
         CHECK_OK(ht_spawn(
             node, &(ht_actor_spec){.behavior = &keeper, .waits = true}, NULL));
@@ -131,9 +128,8 @@ static ht_err start(ht_node *node, void *arg)
 }
 
 /* The simulation would wait for a store that it has configured itself. */
-static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+static ht_err configure(ht_config_file *file, unsigned node, void *)
 {
-    (void)arg;
     if (run.begun && node < run.members) {
         CHECK_OK(ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY));
         CHECK_OK(ht_config_set(file, "kv", "members",
@@ -253,11 +249,10 @@ static void suffer(void)
     }
 }
 
-static bool is_whole(void *arg)
+static bool is_whole(void *)
 {
     bool is = true;
 
-    (void)arg;
     for (unsigned i = 0; i < run.members; i++) {
         is &= is_ready(i);
     }

@@ -17,23 +17,20 @@ enum who_dials { NAMESAKES_DIAL, PEERS_DIAL, ALL_DIAL, WAYS };
 static struct sim sim;
 static unsigned warnings[NODES];
 
-static ht_err configure(struct sim_node *n, ht_config *ret_config)
+static ht_err configure(struct sim_node *, ht_config *ret_config)
 {
-    (void)n;
     *ret_config = (ht_config){
         .resume = sim.options.seed % 4 == 3 ? HT_RESUME_NO : HT_RESUME_YES};
     return HT_OK;
 }
 
-static ht_err start(struct sim_node *n)
+static ht_err start(struct sim_node *)
 {
-    (void)n;
     return HT_OK;
 }
 
-static void count_warning(struct sim_node *n, const char *id, const char *text)
+static void count_warning(struct sim_node *n, const char *id, const char *)
 {
-    (void)text;
     warnings[n->index] += strcmp(id, "HT-NODE-NAMESAKE") == 0;
 }
 

@@ -16,9 +16,8 @@ enum { MEMBERS = 3, HOST = 3, LATE_HOST = 4, NODES, SEEDS = 2 };
 static bool begun; /* until then, the nodes have no member */
 
 /* The simulation would wait for a store that it has configured itself. */
-static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+static ht_err configure(ht_config_file *file, unsigned node, void *)
 {
-    (void)arg;
     if (begun && node < MEMBERS) {
         CHECK_OK(ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY));
         CHECK_OK(
@@ -117,9 +116,8 @@ TEST(test_the_store_waits_while_a_witness_knows_another_store)
     }
 }
 
-static ht_err refuse(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err refuse(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_error(self, call, HT_EFAILED, "no report");
     return HT_OK;
 }
@@ -148,11 +146,10 @@ TEST(test_only_the_silence_of_the_witness_keeps_the_store_waiting)
     ht_sim_free(sim);
 }
 
-static ht_err configure_apart(ht_config_file *file, unsigned node, void *arg)
+static ht_err configure_apart(ht_config_file *file, unsigned node, void *)
 {
     static const char *const names[MEMBERS] = {"n0@sim", "n1@sim", "n2@sim"};
 
-    (void)arg;
     if (begun && node < MEMBERS) {
         CHECK_OK(ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY));
         CHECK_OK(ht_config_set(file, "kv", "members", names[node]));
@@ -262,7 +259,7 @@ static ht_err create(ht_node *node)
 {
     Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
     ht_args args = HT_ARGS_INIT;
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_err err;
 
     ht_args_message(&args, &empty.base);

@@ -234,14 +234,14 @@ static void hears_of_write(struct turn t)
         give_up(t.me);
     }
     if (t.me->result != NO_RESULT) {
-        t.me->write = (struct write){0};
+        t.me->write = (struct write){};
         t.me->result = NO_RESULT;
     }
 }
 
 static void copy_vanishes(struct turn t)
 {
-    t.me->copy = (struct write){0};
+    t.me->copy = (struct write){};
 }
 
 /* A copy of the newest write changes nothing. */
@@ -277,7 +277,7 @@ static void normalise(struct state *s)
             node->write.newest = false;
         }
         if (rules.numbers || is_refused(node->copy)) {
-            node->copy = (struct write){0};
+            node->copy = (struct write){};
         }
     }
     if (memcmp(&s->nodes[0], &s->nodes[1], sizeof(s->nodes[0])) > 0) {
@@ -319,8 +319,8 @@ static void search(struct rules given)
     struct seen *table = NULL, *at, *next;
 
     rules = given;
-    found = (struct found){0};
-    add(&table, (struct state){0});
+    found = (struct found){};
+    add(&table, (struct state){});
     for (at = table; at != NULL && found.lost == 0; at = at->hh.next) {
         add_successors(&table, &at->state);
     }

@@ -27,13 +27,12 @@ static ht_ref start_member(ht_sim *sim)
     return ht_find(ht_sim_node(sim, 0), "member");
 }
 
-static void restart_and_write_the_old_ref(ht_sim *sim, void *arg)
+static void restart_and_write_the_old_ref(ht_sim *sim, void *)
 {
     ht_node *node = ht_sim_node(sim, 0);
     ht_ref former = start_member(sim);
     ht_args before = written(node, former), after, next;
 
-    (void)arg;
     ht_sim_power_off(sim, 1);
     CHECK_OK(ht_sim_start(sim, 1));
     next = written(node, start_member(sim));
@@ -57,21 +56,18 @@ static struct {
     unsigned ends_logged, ends_reported_by_then;
 } follower;
 
-static ht_err follow(ht_actor *self, void *arg)
+static ht_err follow(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_nodes_follow(self);
 }
 
-static ht_err ignore(ht_actor *self, const ht_event *event)
+static ht_err ignore(ht_actor *, const ht_event *)
 {
-    (void)self, (void)event;
     return HT_OK;
 }
 
-static void note_line(struct sim_node *n, const char *id, const char *text)
+static void note_line(struct sim_node *n, const char *id, const char *)
 {
-    (void)text;
     if (n->index == 0 && strcmp(id, "HT-NODE-DOWN") == 0) {
         follower.ends_logged++;
         follower.ends_reported_by_then +=
@@ -80,12 +76,11 @@ static void note_line(struct sim_node *n, const char *id, const char *text)
     }
 }
 
-static void kill_and_watch_the_log(ht_sim *sim, void *arg)
+static void kill_and_watch_the_log(ht_sim *sim, void *)
 {
     static const ht_behavior following = {.init = follow, .on_event = ignore};
     static struct sim_program program;
 
-    (void)arg;
     follower.ends_logged = follower.ends_reported_by_then = 0;
     program = *sim->sim.program;
     program.log = note_line;

@@ -24,16 +24,14 @@ static unsigned *counter_of(const ht_actor *self)
                  : living)[ht_sim_number(ht_actor_node(self))];
 }
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
-    (void)arg;
     ++*counter_of(self);
     return HT_OK;
 }
 
-static void child_end(ht_actor *self, const ht_exit *why)
+static void child_end(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     --*counter_of(self);
 }
 
@@ -56,16 +54,14 @@ static ht_err supervise(ht_node *node, unsigned count, bool has_poison)
                                NULL);
 }
 
-static ht_err note_spawn(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err note_spawn(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     poisoned[ht_sim_number(ht_actor_node(self))] |= call.id != 0;
     return HT_OK;
 }
 
-static void forget_spawn(ht_actor *self, const ht_exit *why)
+static void forget_spawn(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     poisoned[ht_sim_number(ht_actor_node(self))] = 0;
 }
 
@@ -82,12 +78,11 @@ static ht_err offer_mutely(ht_node *node)
     return ht_group_join(node, HT_SCOPE_KINDS, "child", ref);
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior child = {.init = child_init,
                                       .terminate = child_end};
 
-    (void)arg;
     if (mutes && ht_sim_number(node) != 0) {
         return offer_mutely(node);
     }
@@ -139,11 +134,10 @@ static unsigned end_node(ht_sim *sim,
 
 /* ---- holding back ------------------------------------------------------- */
 
-static void crash_in_turn(ht_sim *sim, void *arg)
+static void crash_in_turn(ht_sim *sim, void *)
 {
     unsigned node = end_node(sim, begin(sim, 1), ht_sim_kill, 20000);
 
-    (void)arg;
     CHECK(end_node(sim, node, ht_sim_kill, 29000) == 0);
     node = await_poison(sim, 20000, 0);
     CHECK(end_node(sim, node, ht_sim_kill, 59000) == 0);
@@ -158,11 +152,10 @@ TEST(test_two_crashed_nodes_hold_a_child_back_for_a_time_that_doubles)
     simulate(crash_in_turn);
 }
 
-static void stop_in_turn(ht_sim *sim, void *arg)
+static void stop_in_turn(ht_sim *sim, void *)
 {
     unsigned node = begin(sim, 1);
 
-    (void)arg;
     for (unsigned i = 0; i < 4; i++) {
         node = end_node(sim, node, ht_sim_stop, 20000);
     }
@@ -174,11 +167,10 @@ TEST(test_nodes_that_stop_in_order_hold_no_child_back)
     simulate(stop_in_turn);
 }
 
-static void return_after_a_split(ht_sim *sim, void *arg)
+static void return_after_a_split(ht_sim *sim, void *)
 {
     unsigned first = begin(sim, 1);
 
-    (void)arg;
     ht_sim_run(sim, 200);
     ht_sim_isolate(sim, first, true);
     CHECK(end_node(sim, await_poison(sim, 30000, first), ht_sim_kill, 0) == 0);
@@ -195,9 +187,8 @@ TEST(test_the_return_of_a_lost_node_ends_the_hold)
 
 /* ---- one spawn ---------------------------------------------------------- */
 
-static void note_result(ht_actor *self, const ht_spawned *spawned, void *err)
+static void note_result(ht_actor *, const ht_spawned *spawned, void *err)
 {
-    (void)self;
     *(ht_err *)err = spawned->err;
 }
 
@@ -209,12 +200,11 @@ static ht_err spawn_poison(ht_actor *self, void *err)
     return ht_spawn_on_async(self, &far, note_result, err, NULL);
 }
 
-static void crash_in_init(ht_sim *sim, void *arg)
+static void crash_in_init(ht_sim *sim, void *)
 {
     static ht_err err;
     unsigned killed = 0;
 
-    (void)arg;
     err = HT_EBUSY;
     ht_sim_run(sim, 3000);
     CHECK_OK(ht_probe_run(ht_probe_new(sim, 0, NULL), spawn_poison, &err));
@@ -231,11 +221,10 @@ TEST(test_one_spawn_loses_two_nodes_at_most)
     simulate(crash_in_init);
 }
 
-static void crash_in_supervised_init(ht_sim *sim, void *arg)
+static void crash_in_supervised_init(ht_sim *sim, void *)
 {
     unsigned node;
 
-    (void)arg;
     node = end_node(sim, begin(sim, 1), ht_sim_kill, 20000);
     CHECK(end_node(sim, node, ht_sim_kill, 29000) == 0);
     CHECK(await_poison(sim, 20000, 0) != 0);
@@ -249,11 +238,10 @@ TEST(test_nodes_that_are_lost_during_a_start_hold_a_child_back)
 
 /* ---- spreading ---------------------------------------------------------- */
 
-static void start_beside_slow_peers(ht_sim *sim, void *arg)
+static void start_beside_slow_peers(ht_sim *sim, void *)
 {
     unsigned all = 0;
 
-    (void)arg;
     ht_sim_run(sim, 3000);
     ht_sim_stop(sim, 0);
     for (unsigned i = 2; i < NODES; i++) {

@@ -19,13 +19,8 @@ static struct hts_core_config wanted;
 
 /* ---- a state machine whose snapshot is state_bytes of zeros -------------- */
 
-static ht_err apply(void *left,
-                    uint64_t index,
-                    uint64_t time_ms,
-                    ht_bytes command,
-                    ht_bytes *ret_result)
+static ht_err apply(void *, uint64_t, uint64_t, ht_bytes, ht_bytes *)
 {
-    (void)left, (void)index, (void)time_ms, (void)command, (void)ret_result;
     return HT_OK;
 }
 
@@ -36,44 +31,38 @@ static ht_err snapshot_open(void *left, void **ret_cursor)
     return HT_OK;
 }
 
-static ht_err snapshot_read(
-    void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
+static ht_err
+snapshot_read(void *, void *cursor, void *buf, size_t cap, size_t *ret_len)
 {
     uint64_t *left = cursor;
 
-    (void)machine;
     *ret_len = MIN(cap, *left);
     *left -= *ret_len;
     memset(buf, 0, *ret_len);
     return HT_OK;
 }
 
-static void snapshot_close(void *machine, void *cursor)
+static void snapshot_close(void *, void *)
 {
-    (void)machine, (void)cursor;
 }
 
-static ht_err restore(void *machine, ht_raft_restore what, ht_bytes piece)
+static ht_err restore(void *, ht_raft_restore, ht_bytes)
 {
-    (void)machine, (void)what, (void)piece;
     return HT_OK;
 }
 
-static void *machine_new(void *app, unsigned member)
+static void *machine_new(void *, unsigned)
 {
-    (void)app, (void)member;
     return sim_need(calloc(1, sizeof(uint64_t)));
 }
 
-static void machine_free(void *app, void *machine)
+static void machine_free(void *, void *machine)
 {
-    (void)app;
     free(machine);
 }
 
-static void act(void *app, struct rsim *any, unsigned member)
+static void act(void *, struct rsim *, unsigned)
 {
-    (void)app, (void)any, (void)member;
 }
 
 /* ---- a group whose only member is member 0 ------------------------------- */
@@ -103,9 +92,8 @@ static const struct sim_disk_counts *counts_of(unsigned member)
     return sim_disk_counts(sim->members[member].drive.disk);
 }
 
-static void on_done(void *arg, ht_err err, ht_bytes result, uint64_t index)
+static void on_done(void *, ht_err err, ht_bytes, uint64_t)
 {
-    (void)arg, (void)index, (void)result;
     CHECK_OK(err);
 }
 
@@ -152,9 +140,8 @@ static void begin(uint64_t bytes)
     take_snapshot();
 }
 
-static void on_added(void *arg, ht_err err, const char *text)
+static void on_added(void *, ht_err, const char *)
 {
-    (void)arg, (void)err, (void)text;
 }
 
 /* Adds member 1, and returns after how many ms it has the snapshot.
@@ -177,9 +164,8 @@ static uint64_t add_member(uint64_t *ret_queue_us)
     return ms;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-    (void)state;
     wanted = (struct hts_core_config){.snapshot_after_entries = 100,
                                       .snapshot_after_bytes = 64 * KIB,
                                       .entries_may_grow = true,
@@ -188,9 +174,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     rsim_free(sim);
     sim = NULL;
     return 0;

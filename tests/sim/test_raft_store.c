@@ -27,7 +27,7 @@ static void begin(uint64_t seed)
 
 static ht_err open_store(bool read_only)
 {
-    boot = (struct hts_boot){0};
+    boot = (struct hts_boot){};
     return hts_store_open(&disk, FILE_BYTES, read_only, &boot, &store);
 }
 

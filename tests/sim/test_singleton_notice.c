@@ -9,19 +9,17 @@
 
 static unsigned warnings;
 
-static void note_line(struct sim_node *n, const char *id, const char *text)
+static void note_line(struct sim_node *, const char *id, const char *)
 {
-    (void)n, (void)text;
     warnings += strcmp(id, "HT-INVALID") == 0;
 }
 
-static ht_err serve_nothing(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err serve_nothing(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     return HT_ENOVARIANT;
 }
 
-static void start_and_cast(ht_sim *sim, void *arg)
+static void start_and_cast(ht_sim *sim, void *)
 {
     static const ProtobufCService service = {
         .descriptor = &hardtack__kv__store__descriptor};
@@ -31,7 +29,6 @@ static void start_and_cast(ht_sim *sim, void *arg)
     ht_node *node = ht_sim_node(sim, 0);
     ht_ref holder;
 
-    (void)arg;
     program = *sim->sim.program;
     program.log = note_line;
     sim->sim.program = &program;

@@ -75,13 +75,12 @@ static bool has(const ht_ref *refs, size_t count, ht_ref ref)
 }
 
 /* Whoever gets a greeting must already know the user's name and rooms. */
-static ht_err on_greeting(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_greeting(ht_actor *self, const ht_msg *msg, ht_call)
 {
     ht_node *node = ht_actor_node(self);
     const struct user *user;
     struct who who;
 
-    (void)call;
     memcpy(&who, ht_msg_args(msg).data, sizeof(who));
     user = &users[who.node][who.user];
     check_name(node, who);
@@ -256,12 +255,11 @@ static unsigned meet(ht_sim *sim, bool splits)
     return sent;
 }
 
-static void run(ht_sim *sim, void *arg)
+static void run(ht_sim *sim, void *)
 {
     bool splits = ht_sim_random(sim, 3) == 0;
     unsigned sent;
 
-    (void)arg;
     greetings = 0;
     sim->sim.way = SIM_PAIRS;
     sim->sim.distance_ms = 5;

@@ -22,20 +22,18 @@ static unsigned number_of(const ht_actor *self)
     return ht_sim_number(ht_actor_node(self));
 }
 
-static void uncount(ht_actor *self, const ht_exit *why)
+static void uncount(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     if (ht_state(self) != NULL) {
         living[number_of(self)]--;
         ht_set_state(self, NULL);
     }
 }
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
     ht_err err;
 
-    (void)arg;
     living[number_of(self)]++;
     ht_set_state(self, living);
     err = conduct != NULL ? conduct(self) : HT_OK;
@@ -45,13 +43,12 @@ static ht_err child_init(ht_actor *self, void *arg)
     return err;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior child = {.init = child_init, .terminate = uncount};
     const ht_kind_spec kind = {.name = "child",
                                .actor = {.behavior = &child, .waits = true}};
 
-    (void)arg;
     return ht_sim_number(node) != 0 ? ht_kind_add(node, &kind) : HT_OK;
 }
 
@@ -101,15 +98,14 @@ static ht_err fail_later_on_node_1(ht_actor *self)
 }
 
 /* An open call makes the healthy node the one with more load. */
-static void beside_a_busy_node(ht_sim *sim, void *arg)
+static void beside_a_busy_node(ht_sim *sim, void *)
 {
-    (void)arg;
     (void)ht_probe_new(sim, 2, "mute");
     ht_sim_run(sim, 1000);
     CHECK_OK(ht_probe_call(ht_probe_new(sim, 0, NULL),
                            ht_find(ht_sim_node(sim, 0), "mute"), "Ask", NULL, 0,
                            HT_INFINITE));
-    supervise(sim, (ht_remote_spec){0}, 1, 0);
+    supervise(sim, (ht_remote_spec){}, 1, 0);
     assert_int_equal(living[2], 1);
 }
 
@@ -124,16 +120,15 @@ TEST(test_an_idle_node_whose_children_fail_does_not_get_every_restart)
     simulate(beside_a_busy_node, fail_later_on_node_1);
 }
 
-static void beside_a_frozen_node(ht_sim *sim, void *arg)
+static void beside_a_frozen_node(ht_sim *sim, void *)
 {
     const ht_remote_spec far = {
         .kind = "child", .node = "n1@sim", .timeout_ms = 100};
 
-    (void)arg;
     ht_sim_run(sim, 1000);
     ht_sim_pause(sim, 1, HT_INFINITE);
     CHECK_ERR(ht_spawn_on_wait(ht_sim_node(sim, 0), &far, NULL), HT_ETIMEDOUT);
-    supervise(sim, (ht_remote_spec){0}, 10, 1);
+    supervise(sim, (ht_remote_spec){}, 10, 1);
     assert_int_equal(living[2], 10);
     ht_sim_heal(sim);
     ht_sim_run(sim, CALM_MS);
@@ -148,13 +143,12 @@ TEST(test_a_frozen_node_holds_up_no_spawn_for_ever)
 
 /* ---- nodes that restart ------------------------------------------------- */
 
-static void restart_in_turn(ht_sim *sim, void *arg)
+static void restart_in_turn(ht_sim *sim, void *)
 {
     static void (*const ends[])(ht_sim *, unsigned) = {ht_sim_stop, ht_sim_kill,
                                                        ht_sim_power_off};
 
-    (void)arg;
-    supervise(sim, (ht_remote_spec){0}, 50, 1);
+    supervise(sim, (ht_remote_spec){}, 50, 1);
     for (unsigned i = 0; i < 6; i++) {
         ends[i / 2](sim, 1 + i % 2);
         ht_sim_heal(sim);
@@ -182,9 +176,8 @@ TEST(test_rolling_restarts_do_not_count_as_failures_of_children_that_wait)
 
 static const ht_remote_spec named = {.node = "n1@sim", .name = "only"};
 
-static void replace_the_supervisor(ht_sim *sim, void *arg)
+static void replace_the_supervisor(ht_sim *sim, void *)
 {
-    (void)arg;
     (void)ht_probe_new(sim, 1, "mute");
     for (unsigned i = 0; i < 2; i++) {
         supervise(sim, named, 1, 1);
@@ -231,9 +224,8 @@ TEST(test_a_child_that_waits_for_a_call_ends_with_its_supervisor)
     simulate(replace_the_supervisor, call_for_ever);
 }
 
-static void remove_the_child(ht_sim *sim, void *arg)
+static void remove_the_child(ht_sim *sim, void *)
 {
-    (void)arg;
     (void)ht_probe_new(sim, 1, "mute");
     supervise(sim, named, 1, 1);
     assert_int_equal(living[1], 1);
@@ -265,9 +257,8 @@ static ht_err spawn_on_the_other_node(ht_actor *self)
     return ht_spawn_on_wait(ht_actor_node(self), &far, NULL);
 }
 
-static void spawn_crosswise(ht_sim *sim, void *arg)
+static void spawn_crosswise(ht_sim *sim, void *)
 {
-    (void)arg;
     supervise(sim, (ht_remote_spec){.args = "...", .args_len = 3}, 20, 1);
     CHECK(living[1] == 40 && living[2] == 40);
     CHECK_OK(ht_stop(ht_sim_node(sim, 0), supervisor, NULL));
@@ -281,9 +272,8 @@ TEST(test_nodes_may_spawn_on_each_other_from_init)
     simulate(spawn_crosswise, spawn_on_the_other_node);
 }
 
-static void ignore(ht_actor *self, const ht_spawned *spawned, void *arg)
+static void ignore(ht_actor *, const ht_spawned *, void *)
 {
-    (void)self, (void)spawned, (void)arg;
 }
 
 static ht_err spawn_linked(ht_actor *self, void *node)
@@ -293,11 +283,10 @@ static ht_err spawn_linked(ht_actor *self, void *node)
     return ht_spawn_on_async(self, &far, ignore, NULL, NULL);
 }
 
-static void end_while_spawning(ht_sim *sim, void *arg)
+static void end_while_spawning(ht_sim *sim, void *)
 {
     unsigned seen = 0;
 
-    (void)arg;
     for (unsigned ms = 0; ms < 60; ms += 1 + ms / 2) {
         ht_probe *parent = ht_probe_new(sim, 0, NULL);
 

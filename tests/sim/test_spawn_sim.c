@@ -60,11 +60,10 @@ static unsigned *counter_of(const struct papers *p)
                : &world.orphans;
 }
 
-static ht_err child_init(ht_actor *self, void *arg)
+static ht_err child_init(ht_actor *self, void *)
 {
     const struct papers *p = ht_spawn_args(self).data;
 
-    (void)arg;
     ++*counter_of(p);
     restarts += p->role == SUPERVISED_CHILD;
     ht_trap_exit(self, p->role == SUPERVISED_CHILD);
@@ -74,9 +73,8 @@ static ht_err child_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err child_handle(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_ok(self, call, NULL, 0);
     return call.id != 0 ? HT_OK : HT_EIO; /* a cast is a bug */
 }
@@ -152,11 +150,10 @@ static ht_err boss_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static ht_err boss_init(ht_actor *self, void *arg)
+static ht_err boss_init(ht_actor *self, void *)
 {
     ht_timer_id timer;
 
-    (void)arg;
     return ht_timer_start(self, 1, 211, NULL, &timer);
 }
 
@@ -186,13 +183,12 @@ static ht_err supervise(ht_node *node, unsigned owner)
     return ht_supervisor_start(node, &spec, &world.supervisors[owner]);
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior boss = {.init = boss_init, .on_event = boss_event};
     unsigned owner = ht_sim_number(node);
     ht_err err;
 
-    (void)arg;
     if (world.sim != ht_sim_of(node)) {
         memset(&world, 0, sizeof(world));
         world.sim = ht_sim_of(node);
@@ -262,9 +258,8 @@ static void check_spawn(ht_sim *sim, const struct spawn *s)
     }
 }
 
-static void shake(ht_sim *sim, void *arg)
+static void shake(ht_sim *sim, void *)
 {
-    (void)arg;
     for (unsigned step = 0; step < STEPS; step++) {
         ht_sim_fault(sim, HT_FAULT_ANY & ~HT_FAULT_SLOW_DISK);
         fail_a_child(sim);
@@ -299,18 +294,17 @@ static ht_err loop_init(ht_actor *self, void *arg)
     return err;
 }
 
-static ht_err waiter_init(ht_actor *self, void *arg)
+static ht_err waiter_init(ht_actor *self, void *)
 {
     ht_err err = ht_spawn_on_wait(
         ht_actor_node(self),
         &(ht_remote_spec){.kind = "loop", .node = "n1@sim", .link = true},
         NULL);
 
-    (void)arg;
     return err == HT_OK ? ht_sleep(self, HT_INFINITE) : err;
 }
 
-static void wait_at_both_ends(ht_sim *sim, void *arg)
+static void wait_at_both_ends(ht_sim *sim, void *)
 {
     static const ht_behavior loop = {.init = loop_init};
     static const ht_behavior waiter = {.init = waiter_init};
@@ -319,7 +313,6 @@ static void wait_at_both_ends(ht_sim *sim, void *arg)
     ht_node *node = ht_sim_node(sim, 0);
     ht_ref ref;
 
-    (void)arg;
     HT_SIM_OK(sim, ht_kind_add(ht_sim_node(sim, 1),
                                &(ht_kind_spec){.name = "loop",
                                                .actor = {.behavior = &loop,

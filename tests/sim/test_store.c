@@ -28,7 +28,7 @@ static uint64_t answered, unanswered, signature;
 
 static ht_err perform(ht_node *node, const char *key, struct linear_op *op)
 {
-    ht_kv_value value = {0};
+    ht_kv_value value = {};
     ht_err err;
 
     if (op->kind == LINEAR_WRITE) {
@@ -79,20 +79,18 @@ static ht_err client(ht_actor *self, void *sim)
     return HT_OK;
 }
 
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior behavior = {.init = client};
     const ht_actor_spec spec = {
         .behavior = &behavior, .arg = ht_sim_of(node), .waits = true};
 
-    (void)arg;
     return ht_spawn(node, &spec, NULL);
 }
 
 /* A member that was away needs a snapshot. */
-static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+static ht_err configure(ht_config_file *file, unsigned node, void *)
 {
-    (void)arg;
     if (node < MEMBERS) {
         CHECK_OK(ht_config_set(file, "kv", "snapshot_entries", "30"));
         CHECK_OK(ht_config_set(file, "kv", "trailing_entries", "5"));

@@ -11,19 +11,17 @@
 
 static ht_err result;
 
-static void on_done(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+static void on_done(ht_actor *, ht_err err, uint64_t, void *)
 {
-    (void)self, (void)revision, (void)arg;
     result = err;
 }
 
 /* Writes the variant as a key.  The call is left to its timeout. */
-static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call)
 {
     const char *key = ht_msg_variant(msg);
     ht_kv_txn txn = HT_KV_TXN_INIT;
 
-    (void)call;
     ht_kv_txn_put(&txn, key, "", 0, NULL);
     if (strcmp(key, "detached") == 0) {
         ht_call_detach(self);
@@ -57,12 +55,11 @@ static void write_late(ht_sim *sim, const char *key)
     ht_sim_run(sim, 10000);
 }
 
-static void a_write_ends_with_its_handlers_call(ht_sim *sim, void *arg)
+static void a_write_ends_with_its_handlers_call(ht_sim *sim, void *)
 {
     static const char *const keys[] = {"waiting", "async"};
     ht_kv_value value;
 
-    (void)arg;
     for (size_t i = 0; i < 2; i++) {
         write_late(sim, keys[i]);
         CHECK_ERR(result, HT_ETIMEDOUT);

@@ -37,7 +37,7 @@ static bool transfer(ht_sim *sim, unsigned member)
     Hardtack__Raft__NodeRequest request = HARDTACK__RAFT__NODE_REQUEST__INIT;
     ht_node *node = ht_sim_node(sim, member);
     ht_args args = HT_ARGS_INIT;
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_raft_status status;
 
     request.node = (char *)(uintptr_t)ht_node_name(node);
@@ -61,15 +61,13 @@ static void let_lead(ht_sim *sim, unsigned member)
 
 static uint64_t seen; /* the latest revision that the watch has reported */
 
-static void on_change(ht_actor *self, const ht_kv_event *event, void *arg)
+static void on_change(ht_actor *, const ht_kv_event *event, void *)
 {
-    (void)self, (void)arg;
     seen = event->value.revision;
 }
 
-static ht_err watch(ht_actor *self, void *arg)
+static ht_err watch(ht_actor *self, void *)
 {
-    (void)arg;
     return ht_kv_watch_start(
         self, &(ht_kv_watch_spec){.key = "key", .on_event = on_change}, NULL);
 }
@@ -92,9 +90,8 @@ static void use_store(ht_sim *sim, unsigned node)
     HT_SIM_CHECK(sim, ht_sim_until(sim, has_seen, &revision, 15000));
 }
 
-static void one_link_is_enough(ht_sim *sim, void *arg)
+static void one_link_is_enough(ht_sim *sim, void *)
 {
-    (void)arg;
     keep_one_link(sim, A, ht_sim_random(sim, MEMBERS));
     ht_sim_run(sim, GIVEN_UP_MS);
     CHECK_OK(ht_probe_run(ht_probe_new(sim, A, NULL), watch, NULL));
@@ -111,9 +108,8 @@ TEST(test_one_link)
 
 /* The user is the member that is cut off, or a node that has no other member.
  * It must get along both before and after the link is given up. */
-static void cut_from_the_leader(ht_sim *sim, void *arg)
+static void cut_from_the_leader(ht_sim *sim, void *)
 {
-    (void)arg;
     keep_one_link(sim, A, 2);
     ht_sim_run(sim, GIVEN_UP_MS);
     for (unsigned user = 2; user <= A; user++) {
@@ -138,11 +134,10 @@ TEST(test_cut_member)
     run(cut_from_the_leader);
 }
 
-static void count_keys(ht_actor *self, const ht_reply *reply, void *ret_count)
+static void count_keys(ht_actor *, const ht_reply *reply, void *ret_count)
 {
     ProtobufCMessage *page;
 
-    (void)self;
     CHECK_OK(hts_kv_read_reply(reply, &hardtack__kv__range_reply__descriptor,
                                &page));
     *(size_t *)ret_count = ((RangeReply *)(void *)page)->n_kvs;
@@ -167,11 +162,10 @@ static ht_err list_restricted(ht_actor *self, void *ret_count)
 
 /* It is the leader that leaves the records out, so the relay must pass the
  * restriction on. */
-static void restriction_passes_the_relay(ht_sim *sim, void *arg)
+static void restriction_passes_the_relay(ht_sim *sim, void *)
 {
     size_t count = 0;
 
-    (void)arg;
     let_lead(sim, 0);
     keep_one_link(sim, A, 2);
     ht_sim_run(sim, GIVEN_UP_MS);
@@ -202,11 +196,10 @@ static unsigned waiting_at(ht_sim *sim, unsigned node)
     return sum;
 }
 
-static void cancel_passes_the_relay(ht_sim *sim, void *arg)
+static void cancel_passes_the_relay(ht_sim *sim, void *)
 {
     ht_probe *probe = ht_probe_new(sim, A, NULL);
 
-    (void)arg;
     let_lead(sim, 0);
     keep_one_link(sim, A, 2);
     ht_sim_partition(sim, 2, 0, true);
@@ -228,9 +221,8 @@ TEST(test_cancelled_watch)
 
 static unsigned running, started, casts;
 
-static ht_err begin(ht_actor *self, void *arg)
+static ht_err begin(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     CHECK(++running == 1);
     started++;
     return HT_OK;
@@ -251,9 +243,8 @@ static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void end(ht_actor *self, const ht_exit *why)
+static void end(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     running--;
 }
 
@@ -261,7 +252,7 @@ static void end(ht_actor *self, const ht_exit *why)
 static ht_ref reach(ht_sim *sim, unsigned holder)
 {
     ht_node *node = ht_sim_node(sim, A);
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_ref ref, again;
 
     casts = 0;
@@ -276,15 +267,14 @@ static ht_ref reach(ht_sim *sim, unsigned holder)
 }
 
 /* B's member is A's, or another one.  Then the singleton moves to a member. */
-static void singleton_is_reached(ht_sim *sim, void *arg)
+static void singleton_is_reached(ht_sim *sim, void *)
 {
     static const ht_behavior behavior = {
         .init = begin, .handle = serve, .terminate = end};
     const ht_actor_spec spec = {.name = "one", .behavior = &behavior};
-    ht_reply reply = {0};
+    ht_reply reply = {};
     ht_ref ref;
 
-    (void)arg;
     started = 0;
     keep_one_link(sim, A, 0);
     keep_one_link(sim, B, sim->config.seed % 2);
@@ -317,12 +307,11 @@ TEST(test_singleton)
 }
 
 /* A stand-in would let A administer node 1 with the rights of node 0. */
-static void own_actors_have_no_stand_in(ht_sim *sim, void *arg)
+static void own_actors_have_no_stand_in(ht_sim *sim, void *)
 {
     ht_node *holder = ht_sim_node(sim, 1), *node = ht_sim_node(sim, A);
     ht_ref ref;
 
-    (void)arg;
     keep_one_link(sim, A, 0);
     ht_sim_run(sim, GIVEN_UP_MS);
     HT_SIM_OK(sim,
@@ -352,9 +341,8 @@ static bool is_ready(ht_sim *sim, unsigned node)
 }
 
 /* A stands for a gateway whose rules name the store. */
-static void gateway_needs_a_leader(ht_sim *sim, void *arg)
+static void gateway_needs_a_leader(ht_sim *sim, void *)
 {
-    (void)arg;
     keep_one_link(sim, A, 2);
     ht_sim_kill(sim, 2);
     (void)store_put(sim, B, "key", "");

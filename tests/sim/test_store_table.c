@@ -149,17 +149,15 @@ TEST(test_late_node)
 
 static unsigned running, runs_on;
 
-static ht_err begin(ht_actor *self, void *arg)
+static ht_err begin(ht_actor *self, void *)
 {
-    (void)arg;
     CHECK(++running == 1);
     runs_on = ht_sim_number(ht_actor_node(self));
     return HT_OK;
 }
 
-static void end(ht_actor *self, const ht_exit *why)
+static void end(ht_actor *, const ht_exit *)
 {
-    (void)self, (void)why;
     running--;
 }
 
@@ -206,9 +204,8 @@ TEST(test_singletons)
 
 /* ---- watches ------------------------------------------------------------ */
 
-static void note_letter(ht_actor *self, const ht_kv_event *event, void *letter)
+static void note_letter(ht_actor *, const ht_kv_event *event, void *letter)
 {
-    (void)self;
     if (event->kind == HT_KV_PUT) {
         *(char *)letter = *(char *)event->value.data;
     }

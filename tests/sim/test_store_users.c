@@ -34,9 +34,8 @@ static bool rests(ht_sim *sim)
     return before >= 0 && after - before < MANY;
 }
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     return HT_OK;
 }
 
@@ -50,9 +49,8 @@ static const char *name_of(unsigned i)
 
 /* ---- watches ------------------------------------------------------------ */
 
-static void count_puts(ht_actor *self, const ht_kv_event *event, void *count)
+static void count_puts(ht_actor *, const ht_kv_event *event, void *count)
 {
-    (void)self;
     *(unsigned *)count += event->kind == HT_KV_PUT;
 }
 
@@ -64,12 +62,11 @@ static ht_err watch(ht_actor *self, void *count)
     return ht_kv_watch_start(self, &spec, NULL);
 }
 
-static void watches_rest(ht_sim *sim, void *arg)
+static void watches_rest(ht_sim *sim, void *)
 {
     static unsigned puts;
     ht_probe *probe = ht_probe_new(sim, CLIENT, NULL);
 
-    (void)arg;
     puts = 0;
     for (unsigned i = 0; i < MANY; i++) {
         CHECK_OK(ht_probe_run(probe, watch, &puts));
@@ -95,17 +92,15 @@ TEST(test_watches)
 
 static unsigned running[CLIENT + 2];
 
-static ht_err begin(ht_actor *self, void *arg)
+static ht_err begin(ht_actor *self, void *)
 {
-    (void)arg;
     running[ht_sim_number(ht_actor_node(self))]++;
     CHECK(running[CLIENT] + running[CLIENT + 1] <= MANY);
     return HT_OK;
 }
 
-static void end(ht_actor *self, const ht_exit *why)
+static void end(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     running[ht_sim_number(ht_actor_node(self))]--;
 }
 
@@ -122,9 +117,8 @@ static void start_singletons(ht_sim *sim, unsigned node)
     ht_sim_run(sim, 2000);
 }
 
-static void holders_rest(ht_sim *sim, void *arg)
+static void holders_rest(ht_sim *sim, void *)
 {
-    (void)arg;
     start_singletons(sim, CLIENT);
     start_singletons(sim, CLIENT + 1);
     HT_SIM_CHECK(sim, running[CLIENT] == MANY && rests(sim));
@@ -151,12 +145,11 @@ TEST(test_singletons)
 /* ---- global names ------------------------------------------------------- */
 
 /* Their releases fail several times, and their lease outlives that. */
-static void names_are_given_back(ht_sim *sim, void *arg)
+static void names_are_given_back(ht_sim *sim, void *)
 {
     ht_node *node = ht_sim_node(sim, CLIENT);
     ht_ref ref = ht_probe_ref(ht_probe_new(sim, CLIENT, NULL));
 
-    (void)arg;
     CHECK_OK(ht_global_start(node, &(ht_global_config){.lease_ms = 100000}));
     for (unsigned i = 0; i < MANY; i++) {
         HT_SIM_OK(sim, ht_register_global(node, name_of(i), ref, NULL));

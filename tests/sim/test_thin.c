@@ -82,11 +82,10 @@ struct order {
 
 static ht_probe *senders[SENDERS];
 
-static void answered(ht_actor *self, const ht_reply *reply, void *began_ms)
+static void answered(ht_actor *, const ht_reply *reply, void *began_ms)
 {
     uint64_t ms = ht_sim_now_ms(sim) - (uintptr_t)began_ms;
 
-    (void)self;
     if (reply->err == HT_OK) {
         asked.ok++;
         asked.slowest_ms = ms > asked.slowest_ms ? ms : asked.slowest_ms;
@@ -177,9 +176,8 @@ static void begin(unsigned kbit)
     begin_with(1, kbit, 100);
 }
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     ht_sim_free(sim);
     sim = NULL;
     return 0;

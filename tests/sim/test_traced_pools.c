@@ -91,7 +91,7 @@ static ht_err desk(ht_actor *self, const ht_msg *msg, ht_call call)
 }
 
 /* Two desks, so that a group cast names several. */
-static ht_err start(ht_node *node, void *arg)
+static ht_err start(ht_node *node, void *)
 {
     static const ht_behavior worker = {.handle = work},
                              desks = {.handle = desk};
@@ -103,7 +103,6 @@ static ht_err start(ht_node *node, void *arg)
                          .group = "pools"};
     ht_ref ref;
 
-    (void)arg;
     for (unsigned i = 0; i < 2; i++) {
         CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &desks}, &ref));
         CHECK_OK(ht_group_join(node, NULL, "desks", ref));
@@ -117,9 +116,8 @@ static ht_err start(ht_node *node, void *arg)
 }
 
 /* A simulated node has no exporter, so its spans stay in the queue. */
-static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+static ht_err configure(ht_config_file *file, unsigned node, void *)
 {
-    (void)arg;
     if (node == CLIENT) {
         CHECK_OK(ht_config_set(file, "trace", "slow_call", "50ms"));
     }
@@ -127,17 +125,16 @@ static ht_err configure(ht_config_file *file, unsigned node, void *arg)
                        : ht_config_set(file, "trace", "collector", "http://x");
 }
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct job *job = arg;
 
-    (void)self;
     check_trace(job);
     job->answers++;
     job->result = reply->err;
 }
 
-static ht_err submit(ht_actor *self, void *arg)
+static ht_err submit(ht_actor *self, void *)
 {
     const ht_dest to = {.group = "desks",
                         .tries = 20,
@@ -145,7 +142,6 @@ static ht_err submit(ht_actor *self, void *arg)
                         .timeout_ms = 20000,
                         .retry = HT_RETRY_LOST | HT_RETRY_FAILED};
 
-    (void)arg;
     for (unsigned i = 0; i < JOBS; i++) {
         ht_span *span = ht_span_begin(ht_actor_node(self), "job");
         uint8_t n = (uint8_t)jobs_count++;
@@ -203,9 +199,8 @@ static void check_spans(bool whole)
     }
 }
 
-static void check_empty(const ht_actor_info *info, void *arg)
+static void check_empty(const ht_actor_info *info, void *)
 {
-    (void)arg;
     HT_SIM_CHECK(sim, strcmp(info->name, "pool") != 0 ||
                           info->mailbox_messages + info->mailbox_bytes == 0);
 }
@@ -226,11 +221,10 @@ static void check_slow_calls(void)
     HT_SIM_CHECK(sim, count > 0);
 }
 
-static void run(ht_sim *cluster, void *arg)
+static void run(ht_sim *cluster, void *)
 {
     ht_probe *client = ht_probe_new(cluster, CLIENT, NULL);
 
-    (void)arg;
     sim = cluster;
     jobs_count = 0;
     healed = false;

@@ -19,9 +19,8 @@ static ht_sim *sim;
 static ht_node *near, *far;
 static unsigned sent, failed, heard;
 
-static ht_err hear(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err hear(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     if (call.id != 0) {
         return ht_reply_ok(self, call, NULL, 0);
     }
@@ -29,11 +28,10 @@ static ht_err hear(ht_actor *self, const ht_msg *msg, ht_call call)
     return plan.work_ms != 0 ? ht_sleep(self, plan.work_ms) : HT_OK;
 }
 
-static ht_err feed(ht_actor *self, void *arg)
+static ht_err feed(ht_actor *, void *)
 {
     ht_dest to = crowd;
 
-    (void)self, (void)arg;
     to.timeout_ms = plan.timeout_ms;
     for (; sent < plan.casts; sent++) {
         failed += ht_cast_wait(near, &to, "News", data, plan.bytes) != HT_OK;
@@ -41,9 +39,8 @@ static ht_err feed(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static bool knows_all(void *arg)
+static bool knows_all(void *)
 {
-    (void)arg;
     return ht_group_members(near, NULL, "crowd", NULL, 0) == plan.members;
 }
 
@@ -81,9 +78,8 @@ static void start_feeding(void)
         near, &(ht_actor_spec){.behavior = &feeder, .waits = true}, NULL));
 }
 
-static bool has_ended(void *arg)
+static bool has_ended(void *)
 {
-    (void)arg;
     return failed > 0 || heard >= plan.members * plan.casts;
 }
 
@@ -99,9 +95,8 @@ static void note_bytes(const ht_peer_info *peer, void *bytes)
     *(uint64_t *)bytes = peer->sent_bytes;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-    (void)state;
     ht_sim_free(sim);
     sim = NULL;
     return 0;

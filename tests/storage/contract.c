@@ -199,11 +199,10 @@ void check_read(ht_entity_shard shard,
 
 /* ---- records ------------------------------------------------------------ */
 
-static void test_a_read_finds_the_last_write(void **state)
+static void test_a_read_finds_the_last_write(void **)
 {
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     check_read(shard, "last", 0, "");
     check_write(write_of(shard, "last", 1, "one"), HT_OK);
     check_write(write_of(shard, "last", 2, "two"), HT_OK);
@@ -211,11 +210,10 @@ static void test_a_read_finds_the_last_write(void **state)
     check_read(shard, "las", 0, "");
 }
 
-static void test_a_late_write_changes_nothing(void **state)
+static void test_a_late_write_changes_nothing(void **)
 {
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     check_write(write_of(shard, "late", 1, "one"), HT_OK);
     check_write(write_of(shard, "late", 1, "one"), HT_EEXIST);
     check_write(write_of(shard, "late", 2, ""), HT_OK);
@@ -224,7 +222,7 @@ static void test_a_late_write_changes_nothing(void **state)
     check_write(write_of(shard, "late", 3, "three"), HT_OK);
 }
 
-static void test_any_id_and_any_bytes(void **state)
+static void test_any_id_and_any_bytes(void **)
 {
     static uint8_t bytes[900 << 10];
     static char longest[251];
@@ -238,7 +236,6 @@ static void test_any_id_and_any_bytes(void **state)
                          memset(longest, 'x', 250)};
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     for (size_t i = 0; i < sizeof(bytes); i++) {
         bytes[i] = (uint8_t)(i + i / 251);
     }
@@ -251,11 +248,10 @@ static void test_any_id_and_any_bytes(void **state)
     }
 }
 
-static void test_types_are_apart(void **state)
+static void test_types_are_apart(void **)
 {
     ht_entity_shard shard = new_shard(), other = shard;
 
-    (void)state;
     other.type = OTHER_TYPE;
     other = taken_over(other);
     check_write(write_of(shard, "both", 1, "mine"), HT_OK);
@@ -266,11 +262,10 @@ static void test_types_are_apart(void **state)
 
 /* ---- owners ------------------------------------------------------------- */
 
-static void test_a_former_owner_cannot_write(void **state)
+static void test_a_former_owner_cannot_write(void **)
 {
     ht_entity_shard old = new_shard(), beside = new_shard(), now;
 
-    (void)state;
     check_write(write_of(old, "moved", 1, "old"), HT_OK);
     now = taken_over(old);
     (void)open_shard(old); /* a late one does not take the shard back */
@@ -285,14 +280,13 @@ static void test_a_former_owner_cannot_write(void **state)
 }
 
 /* A storage may do them in batches. */
-static void test_many_at_once_get_their_own_answers(void **state)
+static void test_many_at_once_get_their_own_answers(void **)
 {
     enum { COUNT = 300 };
     static struct request requests[COUNT];
     static char ids[COUNT][16];
     ht_entity_shard old = new_shard(), now = taken_over(old);
 
-    (void)state;
     for (int i = 0; i < COUNT; i++) {
         snprintf(ids[i], sizeof(ids[i]), "many%d", i);
         requests[i] = write_of(i % 3 != 0 ? now : old, ids[i], 1, ids[i]);
@@ -309,13 +303,12 @@ static void test_many_at_once_get_their_own_answers(void **state)
     }
 }
 
-static void test_one_of_several_copies_is_done(void **state)
+static void test_one_of_several_copies_is_done(void **)
 {
     ht_entity_shard shard = new_shard();
     struct request copies[5];
     int done = 0;
 
-    (void)state;
     for (int i = 0; i < 5; i++) {
         copies[i] = write_of(shard, "copy", 1, "once");
         request_begin(&copies[i]);
@@ -352,11 +345,10 @@ check_due(ht_entity_shard shard, uint64_t before_ms, const char *expected)
     free_records(&due);
 }
 
-static void test_due_follows_the_writes(void **state)
+static void test_due_follows_the_writes(void **)
 {
     ht_entity_shard shard = new_shard(), beside = new_shard();
 
-    (void)state;
     check_write(due_at(write_of(shard, "a", 1, "x"), 0, 1ull << 41), HT_OK);
     check_write(due_at(write_of(shard, "b", 1, "x"), 0, 100), HT_OK);
     check_write(due_at(write_of(shard, "c", 1, "x"), 0, 9), HT_OK);
@@ -371,7 +363,7 @@ static void test_due_follows_the_writes(void **state)
     check_due(taken_over(shard), UINT64_MAX, "ab");
 }
 
-static void test_due_returns_only_the_earliest(void **state)
+static void test_due_returns_only_the_earliest(void **)
 {
     enum { COUNT = HT_ENTITY_DUE_MAX + 10 };
     static struct request writes[COUNT];
@@ -379,7 +371,6 @@ static void test_due_returns_only_the_earliest(void **state)
     struct request due = {
         .kind = DUE, .shard = new_shard(), .record.due_ms = 2 * COUNT};
 
-    (void)state;
     for (unsigned i = 0; i < COUNT; i++) {
         snprintf(ids[i], sizeof(ids[i]), "due%u", i);
         writes[i] = due_at(write_of(due.shard, ids[i], 1, "x"), 0, COUNT - i);
@@ -437,11 +428,10 @@ static void check_pieces(ht_entity_shard shard,
     free_records(&read);
 }
 
-static void test_pieces_are_added_once_and_go_with_their_record(void **state)
+static void test_pieces_are_added_once_and_go_with_their_record(void **)
 {
     ht_entity_shard shard = new_shard(), other = shard, now;
 
-    (void)state;
     other.type = OTHER_TYPE;
     other = taken_over(other);
     for (uint32_t i = 0; i < 2; i++) {
@@ -472,13 +462,12 @@ static void test_pieces_are_added_once_and_go_with_their_record(void **state)
     check_pieces(other, "p", "yy", 0);
 }
 
-static void test_the_most_pieces_with_the_longest_id(void **state)
+static void test_the_most_pieces_with_the_longest_id(void **)
 {
     static char expected[HT_ENTITY_PIECES_MAX + 2], id[251];
     static char text[HT_ENTITY_PIECES_BYTES_MAX / HT_ENTITY_PIECES_MAX + 1];
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     memset(id, 'p', sizeof(id) - 1);
     for (uint32_t i = 0; i <= HT_ENTITY_PIECES_MAX; i++) {
         expected[i] = (char)('a' + i % 26);
@@ -494,11 +483,10 @@ static void test_the_most_pieces_with_the_longest_id(void **state)
 /* ---- predecessors ------------------------------------------------------- */
 
 /* A host sends such writes after the storage has gone back to a backup. */
-static void test_a_record_needs_its_predecessor(void **state)
+static void test_a_record_needs_its_predecessor(void **)
 {
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     check_write(write_of(shard, "gap", 2, "lost"), HT_EDENIED);
     check_read(shard, "gap", 0, "");
     check_write(write_of(shard, "gap", 1, "one"), HT_OK);
@@ -508,11 +496,10 @@ static void test_a_record_needs_its_predecessor(void **state)
     check_write(write_of(shard, "gap", 2, "two"), HT_OK);
 }
 
-static void test_pieces_count_as_predecessors(void **state)
+static void test_pieces_count_as_predecessors(void **)
 {
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     check_write(piece_of(shard, "holes", 1, 1, "x"), HT_EDENIED);
     check_write(piece_of(shard, "holes", 1, 0, "a"), HT_OK);
     check_write(piece_of(shard, "holes", 1, 2, "x"), HT_EDENIED);
@@ -528,11 +515,10 @@ static void test_pieces_count_as_predecessors(void **state)
 
 /* ---- the identity ------------------------------------------------------- */
 
-static void test_a_check_names_the_same_identity_each_time(void **state)
+static void test_a_check_names_the_same_identity_each_time(void **)
 {
     struct request first = {.kind = CHECK, .shard.type = TYPE}, second = first;
 
-    (void)state;
     CHECK_OK(run(&first));
     check_write(write_of(new_shard(), "checked", 1, "one"), HT_OK);
     CHECK_OK(run(&second));
@@ -568,11 +554,10 @@ static void check_list(const char *after, uint32_t limit, const char *expected)
  * tests. */
 #define LAST "\xf4\x8f\xbf\xbd"
 
-static void test_ids_are_listed_in_the_order_of_their_bytes(void **state)
+static void test_ids_are_listed_in_the_order_of_their_bytes(void **)
 {
     ht_entity_shard one = new_shard(), two = new_shard();
 
-    (void)state;
     check_write(write_of(one, LAST "b", 1, "x"), HT_OK);
     check_write(write_of(two, LAST "\xc3\xa4", 1, "x"), HT_OK);
     check_write(write_of(two, LAST "a", 1, "x"), HT_OK);
@@ -584,7 +569,7 @@ static void test_ids_are_listed_in_the_order_of_their_bytes(void **state)
 
 void contract_begin(void)
 {
-    static const ht_behavior idle = {0};
+    static const ht_behavior idle = {};
 
     CHECK_OK(
         ht_spawn(subject.node, &(ht_actor_spec){.behavior = &idle}, &user));

@@ -15,7 +15,7 @@ static bool write_rows(struct request write, ht_bytes changes, ht_err expected)
 /* The caller must free the list. */
 static struct hti_bytes list_of(const struct hte_row *changes)
 {
-    struct hti_bytes list = {0};
+    struct hti_bytes list = {};
 
     for (; changes->key != NULL; changes++) {
         hte_row_add(&list, *changes);
@@ -80,7 +80,7 @@ void check_rows(ht_entity_shard shard,
                 struct hte_range range,
                 const char *expected)
 {
-    struct hti_bytes text = {0};
+    struct hti_bytes text = {};
     struct request read;
 
     read_rows(&read, shard, id, range);
@@ -101,7 +101,7 @@ void check_rows(ht_entity_shard shard,
     free_records(&read);
 }
 
-static void test_rows_are_read_in_both_directions(void **state)
+static void test_rows_are_read_in_both_directions(void **)
 {
     static const struct {
         struct hte_range range;
@@ -119,7 +119,6 @@ static void test_rows_are_read_in_both_directions(void **state)
     };
     ht_entity_shard shard = new_shard(), other = shard;
 
-    (void)state;
     other.type = OTHER_TYPE;
     CHANGE(write_of(shard, "r.", 1, ""), HT_OK, PUT("a", "before"));
     CHANGE(write_of(shard, "r0", 1, ""), HT_OK, PUT("a", "after"));
@@ -135,11 +134,10 @@ static void test_rows_are_read_in_both_directions(void **state)
     check_rows(shard, "r0", ALL_ROWS, "a=after ");
 }
 
-static void test_changes_take_effect_in_their_order(void **state)
+static void test_changes_take_effect_in_their_order(void **)
 {
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     CHANGE(write_of(shard, "order", 1, ""), HT_OK, PUT("a", "0"), PUT("a", "1"),
            PUT("ab", "1"), PUT("b", "1"), PUT("c1", "1"));
     CHANGE(write_of(shard, "order", 2, ""), HT_OK, PUT("a", "2"), DELETE("a"),
@@ -148,11 +146,10 @@ static void test_changes_take_effect_in_their_order(void **state)
     check_rows(shard, "order", ALL_ROWS, "ab=1 b=2 ");
 }
 
-static void test_rows_change_only_with_their_record(void **state)
+static void test_rows_change_only_with_their_record(void **)
 {
     ht_entity_shard shard = new_shard();
 
-    (void)state;
     CHANGE(piece_of(shard, "fenced", 1, 0, "a"), HT_OK, PUT("a", "1"),
            PUT("x", ""));
     CHANGE(piece_of(shard, "fenced", 1, 1, "b"), HT_OK, PUT("b", "1"),
@@ -167,7 +164,7 @@ static void test_rows_change_only_with_their_record(void **state)
     check_rows(shard, "unfenced", ALL_ROWS, "");
 }
 
-static void test_concurrent_writes_change_only_their_own_rows(void **state)
+static void test_concurrent_writes_change_only_their_own_rows(void **)
 {
     static const struct rows_case cases[] = {
         {"c0", {PUT("c", "0")}, HT_OK, "a=1 b=1 c=0 "},
@@ -184,20 +181,18 @@ static void test_concurrent_writes_change_only_their_own_rows(void **state)
         {"c5", {DELETE("a"), PUT("a", "5")}, HT_OK, "a=5 b=1 "},
     };
 
-    (void)state;
     check_concurrent_changes(new_shard(), cases,
                              sizeof(cases) / sizeof(cases[0]));
 }
 
-static void test_a_clearing_says_when_it_is_finished(void **state)
+static void test_a_clearing_says_when_it_is_finished(void **)
 {
     ht_entity_shard shard = new_shard();
     uint64_t number = 0;
     char key[16];
 
-    (void)state;
     for (int write = 0; write < 20; write++) {
-        struct hti_bytes list = {0};
+        struct hti_bytes list = {};
 
         for (int i = 0; i < HTE_ROWS_WRITE_MAX; i++) {
             (void)snprintf(key, sizeof(key), "k%d.%d", write, i);
@@ -214,7 +209,7 @@ static void test_a_clearing_says_when_it_is_finished(void **state)
     check_rows(shard, "long", ALL_ROWS, "l=stays ");
 }
 
-static void test_any_key_and_any_value(void **state)
+static void test_any_key_and_any_value(void **)
 {
     static char longest[HT_ENTITY_KEY_MAX + 1], id[251];
     static uint8_t bytes[760 << 10];
@@ -224,7 +219,6 @@ static void test_any_key_and_any_value(void **state)
     ht_entity_shard shard = new_shard();
     struct request read;
 
-    (void)state;
     memset(id, 'r', sizeof(id) - 1);
     for (size_t i = 0; i < sizeof(bytes); i++) {
         bytes[i] = (uint8_t)(i + i / 251);

@@ -61,10 +61,8 @@ const char *server_directory(void)
     return directory;
 }
 
-static void ignore_notice(void *arg, const char *text)
+static void ignore_notice(void *, const char *)
 {
-    (void)arg;
-    (void)text;
 }
 
 PGconn *server_connect(int port)

@@ -8,9 +8,8 @@
 
 static PGconn *admin;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     admin = server_connect(PRIMARY);
     sql(admin, "DROP SCHEMA public CASCADE; CREATE SCHEMA public;"
                "GRANT USAGE ON SCHEMA public TO PUBLIC");
@@ -18,9 +17,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     subject_stop();
     PQfinish(admin);
     return 0;
@@ -590,10 +588,8 @@ static void hold_pool(void *released)
     }
 }
 
-static void ignore(ht_actor *self, void *arg)
+static void ignore(ht_actor *, void *)
 {
-    (void)self;
-    (void)arg;
 }
 
 static ht_err begin_job(ht_actor *self, void *released)

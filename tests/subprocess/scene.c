@@ -26,7 +26,7 @@ ht_node *node_at(enum place place)
 
 void scene_start(uint64_t seed)
 {
-    scene_start_with(seed, &(struct pipe_opts){0});
+    scene_start_with(seed, &(struct pipe_opts){});
 }
 
 void scene_start_with(uint64_t seed, const struct pipe_opts *opts)
@@ -81,24 +81,21 @@ static void note(ht_actor *self, const char *format, ...)
     va_end(args);
 }
 
-void note_reply(ht_actor *self, const ht_reply *reply, void *arg)
+void note_reply(ht_actor *self, const ht_reply *reply, void *)
 {
-    (void)arg;
     note(self, "%s(%s%.*s) ", ht_errname(reply->err), reply->reason,
          (int)reply->len, reply->len > 0 ? (const char *)reply->data : "");
 }
 
-static void on_kept(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void on_kept(ht_actor *self, ht_call, ht_err state, void *)
 {
-    (void)call, (void)arg;
     note(self, "kept:%s ", ht_errname(state));
 }
 
-static void count_on(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void count_on(ht_actor *self, ht_call call, ht_err state, void *)
 {
     struct witness *w = ht_state(self);
 
-    (void)arg;
     while (state == HT_OK && w->count < 100) {
         state = ht_reply_more(self, call, &w->count, sizeof(w->count));
         w->count += state == HT_OK;
@@ -197,16 +194,15 @@ ht_actor *witness_enter(const struct witness *w)
     return hti_thread.actor;
 }
 
-void witness_leave(ht_actor *self)
+void witness_leave(ht_actor *)
 {
-    (void)self;
     hti_thread.actor = NULL;
 }
 
 ht_call_id
 call(struct witness *from, ht_ref to, const char *method, uint32_t ms)
 {
-    ht_call_id id = {0};
+    ht_call_id id = {};
 
     AS(from, CHECK_OK(ht_call_async(self, to, method, "hi", 2, ms, note_reply,
                                     NULL, &id)));

@@ -51,11 +51,10 @@ static void expect(bool condition, const char *what)
     }
 }
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct sender *s = arg;
 
-    (void)self;
     s->answers++;
     expect(reply->err == HT_OK || cells.may_lose, ht_errname(reply->err));
 }
@@ -68,7 +67,7 @@ static void send_one(enum place place, unsigned to)
     const char *method = methods[to == 0 ? roll(3) : 0];
     bool by_name = to == 0 && (cells.may_lose || roll(2) == 0);
     bool is_call = roll(3) == 0;
-    const ht_dest dest = {.ref = by_name ? (ht_ref){0} : s->refs[to],
+    const ht_dest dest = {.ref = by_name ? (ht_ref){} : s->refs[to],
                           .name = by_name ? "x" : NULL,
                           .node = by_name ? hti_rt_name(node_at(PARENT)) : NULL,
                           .timeout_ms = HT_INFINITE};
@@ -270,7 +269,7 @@ static void begin(void)
                       &friend.ref));
     named()->friend = friend.ref;
     for (enum place place = 0; place < PLACES; place++) {
-        senders[place] = (struct sender){0};
+        senders[place] = (struct sender){};
         if (place != SHOP) {
             (void)witness_at(&senders[place].witness, place, NULL);
             senders[place].refs[0] = ht_find(node_at(place), "x");

@@ -19,12 +19,11 @@ static ht_err route(ht_actor *self, const ht_msg *msg, ht_call call)
                       ht_msg_args(msg).data, ht_msg_args(msg).len);
 }
 
-static ht_err route_all(ht_actor *self, void *arg)
+static ht_err route_all(ht_actor *self, void *)
 {
     const ht_msg *msg;
     ht_call call;
 
-    (void)arg;
     while (ht_receive(self, HT_INFINITE, &msg, &call) == HT_OK) {
         CHECK_OK(route(self, msg, call));
     }
@@ -164,7 +163,7 @@ TEST(test_casts_far_above_the_limit_are_dropped_and_counted)
             ht_err err = HT_OK;
 
             CHECK(accepted < 100);
-            AS(&a, err = ht_forward(self, (ht_call){0}, &(ht_dest){.ref = to_c},
+            AS(&a, err = ht_forward(self, (ht_call){}, &(ht_dest){.ref = to_c},
                                     "J", large, sizeof(large)));
             CHECK_ERR(err, a.node->counts.dropped == before ? HT_OK : HT_EBUSY);
             settle();

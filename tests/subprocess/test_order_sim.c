@@ -98,9 +98,8 @@ static void hold(const struct receiver *r, bool on)
 
 /* ---- senders ------------------------------------------------------------ */
 
-static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 /* Returns how many casts were accepted. */
@@ -127,7 +126,7 @@ static size_t send_by(ht_actor *self, enum way way, unsigned to, ht_bytes args)
         err = ht_cast_name(node, by_name.node, by_name.name, "N", args.data,
                            args.len);
     } else if (way == FORWARD) {
-        err = ht_forward(self, (ht_call){0}, &dest, "N", args.data, args.len);
+        err = ht_forward(self, (ht_call){}, &dest, "N", args.data, args.len);
     } else {
         err = ht_ask_async(self, &dest, "N", args.data, args.len, ignore, NULL,
                            NULL);
@@ -181,7 +180,7 @@ static void step(void)
 static void start_actors(void)
 {
     for (unsigned i = 0; i < ACTORS; i++) {
-        senders[i] = (struct sender){0};
+        senders[i] = (struct sender){};
         (void)witness_at(&senders[i].witness, i / 2, NULL);
         start_receiver(i);
     }

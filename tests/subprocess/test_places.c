@@ -332,9 +332,8 @@ TEST(test_other_nodes_cannot_reach_a_local_only_actor)
 
 static unsigned taken;
 
-static ht_err take_one(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err take_one(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     taken++;
     return ht_reply_ok(self, call, NULL, 0);
 }
@@ -399,9 +398,8 @@ TEST(test_each_kind_of_actor_frees_its_mailbox)
     }
 }
 
-static void keep_error(ht_actor *self, const ht_reply *reply, void *err)
+static void keep_error(ht_actor *, const ht_reply *reply, void *err)
 {
-    (void)self;
     *(ht_err *)err = reply->err;
 }
 

@@ -10,16 +10,14 @@ static struct witness a, b, old, new;
 static const struct hti_child_process_end segfault = {
     .why = {HT_EXIT_FAILED, "SIGSEGV"}, .restarts = true};
 
-static int start(void **state)
+static int start(void **)
 {
-    (void)state;
     scene_start(1);
     return 0;
 }
 
-static int stop(void **state)
+static int stop(void **)
 {
-    (void)state;
     scene_stop();
     return 0;
 }
@@ -81,9 +79,8 @@ TEST(test_a_reused_process_number_continues_pid_generations_unless_few_remain)
 
 static uint64_t blamed;
 
-static ht_err answer_and_crash(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err answer_and_crash(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     CHECK_OK(ht_reply_ok(self, call, NULL, 0));
     blamed = hti_uplink_call_of(self);
     return HT_OK;

@@ -47,11 +47,10 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_reply_ok(self, call, NULL, 0);
 }
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct sender *s = arg;
 
-    (void)self;
     s->answers++;
     expect(reply->err == HT_OK || (crashes && reply->err == HT_ENOPROC),
            ht_errname(reply->err));
@@ -68,16 +67,16 @@ static void send_one(enum place place)
     ht_err err;
 
     AS(&s->witness,
-       err =
-           is_call
-               ? ht_ask_async(self,
-                              &(ht_dest){.ref = by_ref ? s->kept : (ht_ref){0},
-                                         .name = by_ref ? NULL : "x",
-                                         .node = by_ref ? NULL : parent,
-                                         .timeout_ms = HT_INFINITE},
-                              "N", args, sizeof(args), on_answer, s, NULL)
-           : by_ref ? ht_cast(node, s->kept, "N", args, sizeof(args))
-                    : ht_cast_name(node, parent, "x", "N", args, sizeof(args)));
+       err = is_call
+                 ? ht_ask_async(self,
+                                &(ht_dest){.ref = by_ref ? s->kept : (ht_ref){},
+                                           .name = by_ref ? NULL : "x",
+                                           .node = by_ref ? NULL : parent,
+                                           .timeout_ms = HT_INFINITE},
+                                "N", args, sizeof(args), on_answer, s, NULL)
+             : by_ref
+                 ? ht_cast(node, s->kept, "N", args, sizeof(args))
+                 : ht_cast_name(node, parent, "x", "N", args, sizeof(args)));
     expect(err == HT_OK || err == HT_EBUSY, ht_errname(err));
     s->sent += err == HT_OK;
     s->calls += err == HT_OK && is_call;
@@ -170,7 +169,7 @@ static void simulate(void)
     start_process();
     come_to_rest();
     for (enum place place = 0; place < PLACES; place++) {
-        senders[place] = (struct sender){0};
+        senders[place] = (struct sender){};
         if (place != SHOP) {
             (void)witness_at(&senders[place].witness, place, NULL);
             senders[place].kept = ht_find(node_at(place), "x");

@@ -7,10 +7,8 @@
 
 static unsigned arrived;
 
-static ht_err note(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err note(ht_actor *, const ht_msg *msg, ht_call)
 {
-    (void)self;
-    (void)call;
     arrived = ht_msg_restriction(msg);
     return HT_OK;
 }
@@ -34,7 +32,7 @@ TEST(test_a_cast_keeps_each_restriction_between_any_two_places)
     for (enum place to = PARENT; to < PLACES; to++) {
         ht_ref ref;
 
-        scene_start_with(1, &(struct pipe_opts){0});
+        scene_start_with(1, &(struct pipe_opts){});
         CHECK_OK(ht_spawn(node_at(to), &(ht_actor_spec){.behavior = &behavior},
                           &ref));
         CHECK_OK(ht_group_join(node_at(to), NULL, "receivers", ref));

@@ -112,7 +112,7 @@ const ht_event *receive_event(ht_actor *self)
 {
     struct pollfd fd = {.fd = ht_attach_fd(self), .events = POLLIN};
     bool polls = fd.fd >= 0 && one_in(2);
-    ht_received got = {0};
+    ht_received got = {};
 
     /* A receive also returns for the answer to a cancelled call. */
     while (got.event == NULL) {

@@ -49,12 +49,11 @@ static ht_err init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_answer(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct world *w = arg;
     ht_reader r = ht_reader_reply(reply);
 
-    (void)self;
     w->answers++;
     w->answer = ht_read_u32(&r);
     w->answer_err = ht_read_end(&r);
@@ -62,7 +61,7 @@ static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
 }
 
 /* Told: the server's ref, then a number of values to call it with. */
-static ht_err drive(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err drive(ht_actor *self, const ht_msg *msg, ht_call)
 {
     struct world *w = ht_state(self);
     ht_reader r = ht_reader_args(msg);
@@ -70,7 +69,6 @@ static ht_err drive(ht_actor *self, const ht_msg *msg, ht_call call)
     ht_ref server = ht_read_ref(&r, ht_actor_node(self));
     uint32_t count = ht_read_u32(&r);
 
-    (void)call;
     CHECK_OK(ht_read_end(&r));
     CHECK(ht_ref_equal(server, w->server));
     for (uint32_t i = 1; i <= count; i++) {

@@ -71,10 +71,8 @@ static void only_an_any_brings_them(void)
     CHECK(types.n_messages == 3 && hti_described(&types, "Inner")->declared);
 }
 
-static void ignore(void *arg, const Type *type)
+static void ignore(void *, const Type *)
 {
-    (void)arg;
-    (void)type;
 }
 
 static void a_stored_schema_has_no_declared_types(void)

@@ -138,7 +138,7 @@ TEST(test_reasons_are_utf8_in_both_directions)
     CHECK_ERR(hti_term_to_reply(&out, (ht_bytes){in.data, in.len}, reason),
               HT_EFAILED);
     assert_string_equal(reason, "café");
-    hti_term_of_answer(&out, HT_EFAILED, "caf\xe9", (ht_bytes){0});
+    hti_term_of_answer(&out, HT_EFAILED, "caf\xe9", (ht_bytes){});
     assert_int_equal(out.len, want.len);
     assert_memory_equal(out.data, want.data, want.len);
     ht_term_fini(&in);

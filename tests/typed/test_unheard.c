@@ -12,42 +12,37 @@ static const Test__Number zero = TEST__NUMBER__INIT;
 static atomic_uint lines;
 static char last_line[1024];
 
-static void
-note_line(ht_log_level level, const char *id, const char *text, void *arg)
+static void note_line(ht_log_level, const char *id, const char *text, void *)
 {
-    (void)level, (void)arg;
     if (strcmp(id, "HT-INVALID") == 0 || strcmp(id, "HT-CAST-FAILED") == 0) {
         (void)snprintf(last_line, sizeof(last_line), "%s %s", id, text);
         lines++;
     }
 }
 
-static void note(Test__Kitchen_Service *service,
-                 const Test__Text *in,
-                 Hardtack__None_Closure reply,
+static void note(Test__Kitchen_Service *,
+                 const Test__Text *,
+                 Hardtack__None_Closure,
                  void *call)
 {
-    (void)service, (void)in, (void)reply;
     ht_fail(call, HT_EDENIED, "no ink");
 }
 
 /* It also fails a call that it has not kept, which must do nothing. */
-static void twice(Test__Kitchen_Service *service,
+static void twice(Test__Kitchen_Service *,
                   const Test__Number *in,
                   Test__Number_Closure reply,
                   void *call)
 {
-    (void)service;
     ht_fail(NULL, HT_EFAILED, "replaced");
     reply(in, call);
 }
 
-static void nothing(Test__Kitchen_Service *service,
-                    const Hardtack__None *in,
+static void nothing(Test__Kitchen_Service *,
+                    const Hardtack__None *,
                     Test__Text_Closure reply,
                     void *call)
 {
-    (void)service, (void)in;
     reply(&(Test__Text)TEST__TEXT__INIT, call);
 }
 
@@ -56,23 +51,21 @@ static void answer_in_job(void *call)
     answer(&zero, call);
 }
 
-static void answer_after_job(ht_actor *self, void *call)
+static void answer_after_job(ht_actor *, void *call)
 {
-    (void)self;
     answer(&zero, call);
 }
 
-static void later(Test__Kitchen_Service *service,
-                  const Test__Number *in,
+static void later(Test__Kitchen_Service *,
+                  const Test__Number *,
                   Test__Number_Closure reply,
                   void *call)
 {
-    (void)service, (void)in;
     answer = reply;
     (void)!ht_block(ht_current(), answer_in_job, answer_after_job, NULL, call);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
     static const Test__Kitchen_Service service = {.base =
                                                       TEST__KITCHEN__BASE_INIT,
@@ -84,7 +77,6 @@ static int setup(void **state)
                                          .service = &service.base};
     ht_config config = node_config("a", HT_ENCRYPT_DEFAULT, NULL);
 
-    (void)state;
     config.log = note_line;
     node = node_start(&config);
     lines = 0;
@@ -93,9 +85,8 @@ static int setup(void **state)
                     &kitchen);
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-    (void)state;
     ht_node_free(node);
     return 0;
 }

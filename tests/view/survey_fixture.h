@@ -201,9 +201,8 @@ last_event(const char *kind, const char *name, const char *reason)
     assert_string_equal(event->reason, reason);
 }
 
-static inline int set_up(void **state)
+static inline int set_up(void **)
 {
-    (void)state;
     now = (struct htv_survey_now){.ms = 1000, .unix_ms = 5000000};
     memset(&view, 0, sizeof(view));
     more_metrics = 0;
@@ -215,9 +214,8 @@ static inline int set_up(void **state)
     return s == NULL;
 }
 
-static inline int tear_down(void **state)
+static inline int tear_down(void **)
 {
-    (void)state;
     htv_view_fini(&view);
     htv_survey_free(s);
     return 0;

@@ -8,9 +8,8 @@ static ht_node *node;
 static struct htv_asker *asker;
 static bool has_ended, had_lists;
 
-static void on_round(void *arg)
+static void on_round(void *)
 {
-    (void)arg;
     has_ended = true;
 }
 
@@ -20,10 +19,8 @@ static ht_err on_init(ht_actor *self, void *arg)
     return ht_group_join(node, NULL, "g", ht_self(self));
 }
 
-static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err on_message(ht_actor *, const ht_msg *msg, ht_call)
 {
-    (void)self;
-    (void)call;
     htv_asker_begin(asker, strcmp(ht_msg_variant(msg), "lists") == 0);
     had_lists = htv_asker_has_lists(asker);
     return HT_OK;

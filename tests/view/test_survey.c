@@ -142,7 +142,7 @@ TEST(test_a_script_is_down_only_after_a_crash)
     leaves.leaving = true;
     round_with_script(runs, true);
     is("script@h", "up");
-    round_with_script((struct peer){0}, false);
+    round_with_script((struct peer){}, false);
     assert_null(shown("script@h"));
     last_event("left", "script@h", "");
 
@@ -154,7 +154,7 @@ TEST(test_a_script_is_down_only_after_a_crash)
     round_with_script(runs, true);
     crashed.name = (char *)"script@h";
     lost = &crashed;
-    round_with_script((struct peer){0}, false);
+    round_with_script((struct peer){}, false);
     is("script@h", "down");
 }
 

@@ -68,7 +68,7 @@ static void put_value(ht_term *t, ht_node *node, ht_reader *r, hti_note note)
         hti_term_message(t, node, m);
         protobuf_c_message_free_unpacked(m, NULL);
     } else if (note == HTI_NOTE_REF) {
-        ht_term_ref(t, node, node != NULL ? ht_read_ref(r, node) : (ht_ref){0});
+        ht_term_ref(t, node, node != NULL ? ht_read_ref(r, node) : (ht_ref){});
     } else {
         put_plain(t, note, ht_read_bytes(r));
     }

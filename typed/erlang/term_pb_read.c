@@ -403,7 +403,7 @@ static void put_unknown_field(struct coder *c)
     ht_term_reader *r = c->r;
     size_t count = ht_term_read_tuple(r);
     uint64_t id = ht_term_read_u64(r), wire = ht_term_read_u64(r);
-    ht_bytes v = wire != HTI_PB_VARINT ? ht_term_read_binary(r) : (ht_bytes){0};
+    ht_bytes v = wire != HTI_PB_VARINT ? ht_term_read_binary(r) : (ht_bytes){};
 
     if (count != 3 || id > UINT32_MAX >> 3) {
         hti_term_refuse(r);

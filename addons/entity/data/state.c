@@ -39,7 +39,7 @@ bool hte_state_equals(const struct hte_type *type,
                       ht_bytes stored,
                       ht_bytes stamped)
 {
-    struct hti_bytes again = {0};
+    struct hti_bytes again = {};
     char why[HTE_KEY_MAX];
     bool equal = !hte_state_is_outdated(type, stored, why) &&
                  hte_state_stamp(type, stored, &again) == NULL &&

@@ -40,7 +40,7 @@ bool hte_instance_set_state(ht_actor *self,
     if (packed.len == 0) {
         hti_message_init(type, state);
     }
-    hte_check_pointers(self, instance, (struct hte_lent){0});
+    hte_check_pointers(self, instance, (struct hte_lent){});
     if (instance->state == NULL) {
         instance->state = state;
     } else {
@@ -48,7 +48,7 @@ bool hte_instance_set_state(ht_actor *self,
         protobuf_c_message_free_unpacked(state, NULL);
     }
     /* This gives the new state's empty strings their own blocks. */
-    hte_check_pointers(self, instance, (struct hte_lent){0});
+    hte_check_pointers(self, instance, (struct hte_lent){});
     instance->is_checked = false;
     instance->skips_text_check = !hte_has_valid_text(type, hte_bytes(packed));
     return true;

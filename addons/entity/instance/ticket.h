@@ -34,7 +34,7 @@ static inline struct hte_ticket hte_ticket_read(ht_bytes bytes)
     const uint8_t *at = bytes.data;
 
     if (bytes.len != HTE_TICKET_BYTES) {
-        return (struct hte_ticket){0};
+        return (struct hte_ticket){};
     }
     return (struct hte_ticket){hti_get_le(at, 8), hti_get_le(at + 8, 8),
                                hti_get_le(at + 16, 8)};

@@ -300,9 +300,8 @@ static void list_tables(struct listing *l, const struct hte_change *c)
     }
 }
 
-static void note_misread(void *arg, enum hte_verdict verdict, const char *text)
+static void note_misread(void *arg, enum hte_verdict verdict, const char *)
 {
-    (void)text;
     *(bool *)arg |= verdict == HTE_MISREAD;
 }
 
@@ -412,7 +411,7 @@ bool hte_change_alters_table(const struct hte_change *change, const char *table)
     const struct hte_views v = hte_views_of_table(change, hti_bytes_of(table));
 
     return v.was.message != NULL && v.next.message != NULL &&
-           messages_differ(&(struct listing){0}, &v);
+           messages_differ(&(struct listing){}, &v);
 }
 
 /* Returns whether the new code's field `added` is in a oneof with a field that

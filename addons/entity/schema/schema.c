@@ -42,7 +42,7 @@ static ht_bytes default_of(const ProtobufCFieldDescriptor *field,
 {
     if (field->label == PROTOBUF_C_LABEL_REPEATED ||
         field->type == PROTOBUF_C_TYPE_MESSAGE) {
-        return (ht_bytes){0};
+        return (ht_bytes){};
     }
     if (field->type == PROTOBUF_C_TYPE_STRING) {
         const char *string = *(const char *const *)value;
@@ -235,7 +235,7 @@ static ht_bytes cut_last(ht_bytes *message, uint32_t number)
             return field.value;
         }
     }
-    return (ht_bytes){0};
+    return (ht_bytes){};
 }
 
 static bool has_message(const struct hte_schema *schema, const char *name)
@@ -320,7 +320,7 @@ void hte_schema_attach(struct hti_bytes *description,
                        const struct hte_schema *schema,
                        bool has_history)
 {
-    struct hti_bytes value = {0};
+    struct hti_bytes value = {};
 
     hti_bytes_put(&value, schema->packed.data, schema->packed.len);
     if (has_history) {

@@ -8,7 +8,7 @@
 bool hte_field_next(ht_bytes *rest, struct hte_field *ret_field)
 {
     struct hti_pb_in in = hti_pb_open(*rest);
-    struct hte_field field = {0};
+    struct hte_field field = {};
     uint32_t key;
 
     if (!hti_pb_key(&in, &key)) {

@@ -246,7 +246,7 @@ static int compare_items(const void *one, const void *other)
 bool hte_has_duplicates(const Field *list, ht_bytes packed, bool by_key)
 {
     const size_t size = sizeof(ht_bytes);
-    struct hti_bytes items = {0};
+    struct hti_bytes items = {};
     struct hte_field field;
     bool found;
 

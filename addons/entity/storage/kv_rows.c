@@ -10,8 +10,8 @@
 #include "addons/store/kv/request/limits.h"
 #include "base/text/text.h"
 
-_Static_assert(HTE_ROW_KEY_MAX <= HTI_KV_KEY_MAX, "the store takes each key");
-_Static_assert(HT_ENTITY_PAGE_MAX <= HTI_KV_RANGE_MAX, "one Range has a page");
+static_assert(HTE_ROW_KEY_MAX <= HTI_KV_KEY_MAX, "the store takes each key");
+static_assert(HT_ENTITY_PAGE_MAX <= HTI_KV_RANGE_MAX, "one Range has a page");
 
 struct step {
     Op op;

@@ -10,7 +10,7 @@ void gw_last_item_fini(struct gw_last_item *last)
     gw_service_unref(last->key.service);
     hti_bytes_fini(&last->item);
     hti_bytes_fini(&last->json);
-    *last = (struct gw_last_item){0};
+    *last = (struct gw_last_item){};
 }
 
 bool gw_last_item_is(const struct gw_last_item *last,

@@ -213,13 +213,12 @@ static void add_targets_of_rules(struct gw_reach *r)
 
 static bool examine(struct gw_reach *r);
 
-static void on_description(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_description(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct question *q = arg;
     struct gw_reach *r = q->reach;
     struct gw_service **service = &r->entries[q->entry].service;
 
-    (void)self;
     q->call.id = 0;
     if (gw_service_read(reply, service) == HT_OK && !ht_ref_is_none(q->ref)) {
         gw_services_add(&r->client->loop->services, q->ref, *service);
@@ -240,7 +239,7 @@ static void describe(struct gw_reach *r, struct question *q, uint32_t left_ms)
     bool is_entity = entry->any_id;
     char entity[GW_TO_MAX + 3];
 
-    q->ref = (ht_ref){0};
+    q->ref = (ht_ref){};
     if (!is_entity &&
         ht_target_resolve(loop->node, &target, entry->target) == NULL) {
         is_entity = gw_is_entity(loop->node, &target);

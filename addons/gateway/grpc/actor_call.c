@@ -182,16 +182,15 @@ static void on_message(struct gw_rpc *rpc, ht_bytes message)
     }
     service = gw_rpc_text(rpc, GW_RPC_SERVICE);
     rpc->authority = gw_rpc_text(rpc, GW_RPC_AUTHORITY);
-    rpc->texts = (struct hti_bytes){0};
+    rpc->texts = (struct hti_bytes){};
     start_op(rpc, &in, service);
     gw_message_fini(&in);
 }
 
-static void attend(struct gw_rpc *rpc, uint64_t now_ms)
+static void attend(struct gw_rpc *rpc, uint64_t)
 {
     struct gw_op *op = rpc->state;
 
-    (void)now_ms;
     rpc->due_ms = UINT64_MAX;
     /* Do not reread the request while the call still has to wait, since that
      * would decompress it again. */

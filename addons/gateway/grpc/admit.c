@@ -99,11 +99,10 @@ matches_cached_login(const struct gw_h2 *h2, const char *token, size_t len)
 
 /* Wakes the calls that are waiting for the signing keys of a token's issuer.
  * Called when the fetch of those keys has finished or has taken too long. */
-static void on_keys(struct gw_client *client, struct gw_message *in)
+static void on_keys(struct gw_client *client, struct gw_message *)
 {
     struct gw_rpc *rpc;
 
-    (void)in;
     if (client->conn != NULL) {
         TAILQ_FOREACH (rpc, &client->conn->h2->open, entry) {
             rpc->has_waited = rpc->token != NULL;

@@ -83,7 +83,7 @@ static bool read_request(struct gw_rpc *rpc,
 
 static bool send_health(struct gw_rpc *rpc, enum health health)
 {
-    struct hti_bytes response = {0};
+    struct hti_bytes response = {};
 
     gw_pb_put_number(&response, 1, health);
     return gw_rpc_send(rpc, &response);
@@ -147,9 +147,8 @@ static void on_watch(struct gw_rpc *rpc, ht_bytes message)
     }
 }
 
-static void stop(struct gw_rpc *rpc, ht_err err)
+static void stop(struct gw_rpc *rpc, ht_err)
 {
-    (void)err;
     free(rpc->state);
 }
 

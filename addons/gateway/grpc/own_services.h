@@ -4,8 +4,6 @@
 #ifndef GW_GRPC_OWN_SERVICES_H
 #define GW_GRPC_OWN_SERVICES_H
 
-#include <stdbool.h>
-
 #include "proto/admin/admin.pb-c.h"
 #include "proto/arena.h"
 

@@ -183,7 +183,7 @@ static void refuse_size(struct gw_rpc *rpc)
 
 static void deliver_inflated(struct gw_rpc *rpc, ht_bytes message)
 {
-    struct hti_bytes plain = {0};
+    struct hti_bytes plain = {};
     ht_err err = gw_grpc_inflate(rpc->coding, message,
                                  config_of(rpc)->message_bytes_max, &plain);
 

@@ -46,7 +46,7 @@ char *gw_cookie_parse(const char *header)
 {
     const size_t name_len = strlen(NAME);
     ht_bytes parts[PARTS] = {{0}};
-    struct hti_bytes token = {0};
+    struct hti_bytes token = {};
     char end;
 
     do {

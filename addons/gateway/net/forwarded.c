@@ -298,7 +298,7 @@ enum gw_forwarded gw_forwarded_read(const struct gw_proxies *proxies,
                                     struct gw_lines x_forwarded_for,
                                     struct sockaddr_storage *ret_client)
 {
-    struct sockaddr_in6 client = {0}, other = {0};
+    struct sockaddr_in6 client = {}, other = {};
     enum gw_forwarded is = walk(proxies, forwarded, read_element, &client);
     enum gw_forwarded also = walk(proxies, x_forwarded_for, read_item, &other);
 

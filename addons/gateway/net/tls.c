@@ -22,7 +22,7 @@
 static const uint8_t http1_first[] = "\x08http/1.1\x02h2";
 static const uint8_t http2_first[] = "\x02h2\x08http/1.1";
 
-static int choose_alpn(SSL *ssl,
+static int choose_alpn(SSL *,
                        const unsigned char **out,
                        unsigned char *out_len,
                        const unsigned char *in,
@@ -33,7 +33,6 @@ static int choose_alpn(SSL *ssl,
     const uint8_t *ours = config->prefer_http2 ? http2_first : http1_first;
     unsigned char *chosen;
 
-    (void)ssl;
     if (SSL_select_next_proto(&chosen, out_len, ours, sizeof(http1_first) - 1,
                               in, in_len) != OPENSSL_NPN_NEGOTIATED) {
         return SSL_TLSEXT_ERR_ALERT_FATAL;
@@ -94,19 +93,15 @@ static void set_without_data(BIO *bio, uintptr_t bytes)
  * forever, stalling the scheduler and all its actors. */
 static long count_without_data(BIO *bio,
                                int operation,
-                               const char *data,
-                               size_t len,
-                               int argi,
-                               long argl,
+                               const char *,
+                               size_t,
+                               int,
+                               long,
                                int ret,
                                size_t *done)
 {
     uintptr_t bytes = (uintptr_t)BIO_get_callback_arg(bio);
 
-    (void)data;
-    (void)len;
-    (void)argi;
-    (void)argl;
     if (operation == BIO_CB_READ && bytes > BYTES_WITHOUT_DATA_MAX) {
         BIO_clear_retry_flags(bio);
         return -1;

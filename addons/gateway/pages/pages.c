@@ -377,7 +377,7 @@ static ht_err check_path(struct load *load)
 static ht_err add_file(struct load *load, int fd, uint64_t size, char *name)
 {
     const char *type = type_of(name);
-    struct hti_bytes content = {0};
+    struct hti_bytes content = {};
     ht_err err =
         type != NULL
             ? check_path(load)

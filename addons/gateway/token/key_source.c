@@ -143,7 +143,7 @@ bool gw_key_source_discover(struct gw_key_source *s, ht_bytes document)
 static struct gw_jwks *
 download(struct gw_key_source *s, const struct gw_jwks *old, bool rediscover)
 {
-    struct hti_http_response response = {0};
+    struct hti_http_response response = {};
     struct gw_jwks *keys = NULL;
     char why[GW_JWKS_WHY_BYTES];
     struct hti_url url;

@@ -14,7 +14,7 @@ static char failure[300];
 
 static void load(void)
 {
-    const struct hti_symbol symbols[] = {GW_JOSE_FUNCTIONS(SYMBOL){0}};
+    const struct hti_symbol symbols[] = {GW_JOSE_FUNCTIONS(SYMBOL){}};
 
     loaded = hti_shared_library_load("libjose.so.0", symbols, failure,
                                      sizeof(failure));

@@ -23,7 +23,7 @@
 
 /* gw_jose holds pointers to libjose's functions.  They may be called once
  * gw_jose_load() has succeeded. */
-#define GW_JOSE_MEMBER(name) __typeof__(jose_##name) *(name);
+#define GW_JOSE_MEMBER(name) typeof(jose_##name) *(name);
 extern struct gw_jose {
     GW_JOSE_FUNCTIONS(GW_JOSE_MEMBER)
 } gw_jose;

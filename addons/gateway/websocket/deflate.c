@@ -144,7 +144,7 @@ ht_err gw_inflate(struct gw_loop *loop,
                   size_t *ret_len)
 {
     struct gw_deflate *d = streams(loop);
-    struct hti_bytes out = {0};
+    struct hti_bytes out = {};
     ht_err err;
 
     if (d == NULL) {

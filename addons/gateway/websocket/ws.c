@@ -214,7 +214,7 @@ static void end_message(struct gw_conn *c)
 
     /* Detach the buffer first, because the client's actor may close the
      * connection while it handles the message. */
-    c->ws->message = (struct hti_bytes){0};
+    c->ws->message = (struct hti_bytes){};
     forget(c);
     deliver(c, opcode, compressed, message.data, message.len);
     hti_bytes_fini(&message);

@@ -3,7 +3,6 @@
  * `hostaddr` and `port`. */
 #include "addons/postgres/connection/hosts.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

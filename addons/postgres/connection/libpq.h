@@ -26,7 +26,7 @@
 /* clang-format on */
 
 extern struct htp_libpq {
-#define HTP_POINTER(name) __typeof__(name) *name##_fn;
+#define HTP_POINTER(name) typeof(name) *name##_fn;
     HTP_LIBPQ_FUNCTIONS(HTP_POINTER)
 #undef HTP_POINTER
     /* SSL_pending() from the copy of OpenSSL that libpq uses, which may differ

@@ -13,7 +13,6 @@
  * snapshots. */
 #include "addons/store/raft/budget.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/param.h>
 #include <sys/resource.h>

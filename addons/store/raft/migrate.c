@@ -94,7 +94,7 @@ static ht_err verify_directory(const struct hts_load *load, bool *ret_alone)
     struct hts_load reading = *load;
     struct raft_configuration conf;
     struct hts_store *store = NULL;
-    struct hts_boot boot = {0};
+    struct hts_boot boot = {};
     ht_err err;
 
     reading.read_only = true;

@@ -40,9 +40,8 @@ static bool queue_event(ht_actor *self, enum htpy_kind kind)
     return event != NULL;
 }
 
-static ht_err on_save(ht_actor *self, ht_args *out)
+static ht_err on_save(ht_actor *self, ht_args *)
 {
-    (void)out;
     htpy_release_born_event(ht_state(self));
     if (!queue_event(self, HTPY_SAVE)) {
         return HT_ENOMEM;
@@ -93,13 +92,12 @@ static ht_err on_restore(ht_actor *self, const ht_saved *saved, ht_reader *in)
 
 const ht_carry htpy_carry = {.save = on_save, .restore = on_restore};
 
-PyObject *htpy_offer_carried(PyObject *module, PyObject *args)
+PyObject *htpy_offer_carried(PyObject *, PyObject *args)
 {
     struct htpy_bridge *bridge;
-    ht_actor_spec spec = {0};
+    ht_actor_spec spec = {};
     ht_err err;
 
-    (void)module;
     if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, htpy_to_spec,
                           &spec) ||
         htpy_enter(bridge) == NULL) {
@@ -183,14 +181,12 @@ static PyObject *send_result(PyObject *args, bool is_save)
     return htpy_send(bridge, pid, &r->head, run_result, ht_letter_free);
 }
 
-PyObject *htpy_saved(PyObject *module, PyObject *args)
+PyObject *htpy_saved(PyObject *, PyObject *args)
 {
-    (void)module;
     return send_result(args, true);
 }
 
-PyObject *htpy_restored(PyObject *module, PyObject *args)
+PyObject *htpy_restored(PyObject *, PyObject *args)
 {
-    (void)module;
     return send_result(args, false);
 }

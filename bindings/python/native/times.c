@@ -69,14 +69,12 @@ static char *put_part(char *at, size_t index, PyObject *time)
     return at + part->digits;
 }
 
-PyObject *
-htpy_time_text(PyObject *module, PyObject *const *args, Py_ssize_t count)
+PyObject *htpy_time_text(PyObject *, PyObject *const *args, Py_ssize_t count)
 {
     char text[64], *at = text;
     const char *offset;
     Py_ssize_t len;
 
-    (void)module;
     if (!htpy_has_args(count, 2, 2) ||
         (offset = PyUnicode_AsUTF8AndSize(args[1], &len)) == NULL) {
         return NULL;

@@ -131,14 +131,12 @@ static bool is_as_recorded(PyObject *object, PyObject *name, PyObject *value)
                                 : has_items(object, value);
 }
 
-PyObject *
-htpy_is_unchanged(PyObject *module, PyObject *const *args, Py_ssize_t count)
+PyObject *htpy_is_unchanged(PyObject *, PyObject *const *args, Py_ssize_t count)
 {
     PyObject *trail = htpy_has_args(count, 1, 1) ? args[0] : NULL;
     Py_ssize_t size = trail != NULL ? PyList_Size(trail) : -1;
     bool is_same = size > 0;
 
-    (void)module;
     if (size < 0) {
         return NULL;
     }

@@ -5,7 +5,6 @@
 #ifndef HTI_NODE_SUBPROCESS_CHILD_STATUS_H
 #define HTI_NODE_SUBPROCESS_CHILD_STATUS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -69,9 +69,8 @@ static void tell_crash(int number, const void *const *address)
     (void)tell(&report, true);
 }
 
-static void tell_frame(int index, const struct hti_symbol *symbol)
+static void tell_frame(int, const struct hti_symbol *symbol)
 {
-    (void)index;
     (void)tell(&(struct hti_report){.kind = HTI_REPORT_FRAME,
                                     .count = 1,
                                     .numbers = {symbol->offset},
@@ -175,14 +174,10 @@ static bool is_about_node(const char *id)
                     id, strlen(id)) != 0;
 }
 
-void hti_tell_log(ht_log_level level,
-                  const char *id,
-                  const char *text,
-                  void *arg)
+void hti_tell_log(ht_log_level level, const char *id, const char *text, void *)
 {
     int saved = errno;
 
-    (void)arg;
     if ((unsigned)level >= log_level &&
         (level > HT_LOG_INFO || !is_about_node(id)) &&
         !tell_line(level, id, text)) {

@@ -14,7 +14,7 @@
 struct envelope {
     char byte;
     struct iovec iov;
-    _Alignas(
+    alignas(
         struct cmsghdr) char control[CMSG_SPACE(HTI_FDS_AT_ONCE * sizeof(int))];
     struct msghdr header;
 };

@@ -6,7 +6,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
-#include <stdbool.h>
 
 #include "base/os/stack.h"
 #include "tests/actor/errno/user.h"
@@ -19,9 +18,8 @@ void move_to_another_thread(void)
     (void)hti_stack_suspend(stack);
 }
 
-static void run_user(void *unused)
+static void run_user(void *)
 {
-    (void)unused;
     use_errno();
     is_done = true;
 }

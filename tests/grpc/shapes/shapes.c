@@ -5,16 +5,15 @@
 
 #include "shapes.pb-c.h"
 
-static void echo(Shapes__Shapes_Service *service,
+static void echo(Shapes__Shapes_Service *,
                  const Shapes__Tree *in,
                  Shapes__Tree_Closure reply,
                  void *call)
 {
-    (void)service;
     reply(in, call);
 }
 
-static ht_err start(ht_node *node, const char *args)
+static ht_err start(ht_node *node, const char *)
 {
     static const Shapes__Shapes_Service service = {
         .base = SHAPES__SHAPES__BASE_INIT, .echo = echo};
@@ -22,7 +21,6 @@ static ht_err start(ht_node *node, const char *args)
                                          .service = &service.base};
     const ht_actor_spec spec = {.name = "shapes", .behavior = &behavior};
 
-    (void)args;
     return ht_spawn(node, &spec, NULL);
 }
 

@@ -6,12 +6,11 @@
 
 #include "notes.pb-c.h"
 
-static void test(ht_sim *sim, void *arg)
+static void test(ht_sim *sim, void *)
 {
     Notes__Note note = NOTES__NOTE__INIT;
     ht_probe *subscriber = ht_probe_new(sim, 1, "subscriber");
 
-    (void)arg;
     HT_SIM_OK(sim, ht_group_join(ht_sim_node(sim, 1), HT_GATEWAY_SCOPE, "notes",
                                  ht_probe_ref(subscriber)));
     ht_sim_run(sim, 1000);

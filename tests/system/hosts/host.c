@@ -36,9 +36,8 @@ static void start(ht_err (*handle)(ht_actor *, const ht_msg *, ht_call))
     MUST(!ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
 }
 
-static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err count(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     handled++;
     ht_reply_ok(self, call, NULL, 0);
     return HT_OK;
@@ -47,11 +46,10 @@ static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
 /* ---- exit --------------------------------------------------------------- */
 
 /* It stands for a handshake, which uses OpenSSL's tables in the same way. */
-static ht_err use_openssl(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err use_openssl(ht_actor *self, const ht_msg *, ht_call)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
 
-    (void)msg, (void)call;
     SSL_CTX_free(context);
     handled++;
     return ht_cast(ht_actor_node(self), ht_self(self), "Again", NULL, 0);
@@ -77,9 +75,8 @@ static void exit_while_busy(const char *order)
     }
 }
 
-static ht_err call_exit(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err call_exit(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     exit(0);
 }
 
@@ -111,7 +108,7 @@ static void fork_with_threads(void)
         MUST(strstr(reply.reason, "fork()") != NULL);
         MUST(ht_connect_wait(node, "127.0.0.1:1", NULL) == HT_ECLOSED);
         MUST(ht_node_run(node) == HT_ECLOSED);
-        MUST(ht_receive_any(self, HT_INFINITE, &(ht_received){0}) ==
+        MUST(ht_receive_any(self, HT_INFINITE, &(ht_received){}) ==
              HT_ECANCELLED);
         ht_detach(self);
         ht_node_free(node);

@@ -43,9 +43,8 @@ static ht_node *start(const char *name, bool single_threaded)
     return started;
 }
 
-static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
+static ht_err on_ready(ht_actor *, int, int, void *)
 {
-    (void)self, (void)fd, (void)events, (void)arg;
     return HT_OK;
 }
 
@@ -56,17 +55,15 @@ static ht_err init(ht_actor *self, void *name)
                        : HT_OK;
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     /* This must not reach OpenSSL. */
     (void)!ht_cast_to(node, &(ht_dest){.name = "far"}, "Bye", NULL, 0);
     fputs(ht_state(self), stdout);
 }
 
-static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err answer(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     ht_reply_ok(self, call, NULL, 0);
     return HT_OK;
 }

@@ -7,14 +7,13 @@
 
 #include "sample.pb-c.h"
 
-static void mirror_reflect(Sample__Mirror_Service *service,
+static void mirror_reflect(Sample__Mirror_Service *,
                            const Sample__Sample *in,
                            Sample__Reflection_Closure reply,
                            void *call)
 {
     Sample__Reflection out = SAMPLE__REFLECTION__INIT;
 
-    (void)service;
     out.sample = (Sample__Sample *)in;
     out.packed.data = malloc(sample__sample__get_packed_size(in) + 1);
     if (out.packed.data == NULL) {
@@ -29,9 +28,8 @@ static const Sample__Mirror_Service service = SAMPLE__MIRROR__INIT(mirror_);
 static const ht_behavior behavior = {.handle = ht_serve,
                                      .service = &service.base};
 
-static ht_err start(ht_node *node, const char *args)
+static ht_err start(ht_node *node, const char *)
 {
-    (void)args;
     return ht_spawn(
         node, &(ht_actor_spec){.name = "mirror", .behavior = &behavior}, NULL);
 }

@@ -2,10 +2,8 @@
 /* abi_plugin - built for a plugin interface that does not exist. */
 #include <hardtack/plugin.h>
 
-static ht_err abi_start(ht_node *node, const char *args)
+static ht_err abi_start(ht_node *, const char *)
 {
-    (void)node;
-    (void)args;
     return HT_OK;
 }
 

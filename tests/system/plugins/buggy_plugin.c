@@ -35,9 +35,8 @@ static void hang(void)
     }
 }
 
-static __attribute__((noinline)) void write_to_nowhere(void *arg)
+static __attribute__((noinline)) void write_to_nowhere(void *)
 {
-    (void)arg;
     *nowhere = 1;
 }
 
@@ -48,10 +47,8 @@ static __attribute__((noinline)) int recurse(volatile const char *outer)
     return goes_on ? recurse(room) + room[0] : 0;
 }
 
-static void job_done(ht_actor *self, void *arg)
+static void job_done(ht_actor *, void *)
 {
-    (void)self;
-    (void)arg;
 }
 
 static ht_err end_child(ht_actor *self, ht_call call, pid_t child, int number)

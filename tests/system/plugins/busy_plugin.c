@@ -17,9 +17,8 @@ static int64_t thread_ns(void)
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
-static ht_err end_at_once(ht_actor *self, void *arg)
+static ht_err end_at_once(ht_actor *, void *)
 {
-    (void)self, (void)arg;
     return HT_ECANCELLED;
 }
 
@@ -33,23 +32,21 @@ static bool is_draining(ht_node *node)
            HT_ECLOSED;
 }
 
-static ht_err do_job(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err do_job(ht_actor *self, const ht_msg *, ht_call)
 {
     ht_node *node = ht_actor_node(self);
 
-    (void)msg, (void)call;
     for (int64_t end = thread_ns() + JOB_NS; thread_ns() < end;) {
     }
     return is_draining(node) ? HT_OK
                              : ht_cast(node, ht_self(self), "Job", NULL, 0);
 }
 
-static ht_err start(ht_node *node, const char *args)
+static ht_err start(ht_node *node, const char *)
 {
     static const ht_behavior busy = {.handle = do_job};
     ht_err err = HT_OK;
 
-    (void)args;
     for (unsigned i = 0; i < ACTORS && err == HT_OK; i++) {
         ht_ref ref;
 

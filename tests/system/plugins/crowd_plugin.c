@@ -3,19 +3,17 @@
 #include <hardtack/plugin.h>
 #include <stdio.h>
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self, (void)msg, (void)call;
     return HT_OK;
 }
 
-static ht_err load(ht_node *node, const char *args)
+static ht_err load(ht_node *node, const char *)
 {
     static const ht_behavior member = {.handle = ignore};
     ht_ref ref;
     ht_err err = ht_spawn(node, &(ht_actor_spec){.behavior = &member}, &ref);
 
-    (void)args;
     for (int i = 0; err == HT_OK && i < 4000; i++) {
         char name[160];
 

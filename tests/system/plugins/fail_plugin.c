@@ -2,10 +2,8 @@
 /* fail_plugin - does not start. */
 #include <hardtack/plugin.h>
 
-static ht_err fail_start(ht_node *node, const char *args)
+static ht_err fail_start(ht_node *, const char *)
 {
-    (void)node;
-    (void)args;
     return HT_EUNSUPPORTED;
 }
 

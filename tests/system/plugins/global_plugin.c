@@ -8,12 +8,11 @@
 
 static char name[64];
 
-static ht_err claim(ht_actor *self, void *arg)
+static ht_err claim(ht_actor *self, void *)
 {
     ht_node *node = ht_actor_node(self);
     ht_err err = HT_OK;
 
-    (void)arg;
     while (err == HT_OK &&
            ht_register_global(node, name, ht_self(self), NULL) != HT_OK) {
         err = ht_sleep(self, 50);
@@ -21,9 +20,8 @@ static ht_err claim(ht_actor *self, void *arg)
     return err;
 }
 
-static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err handle(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     (void)ht_reply_ok(self, call, "holder", 6);
     return HT_OK;
 }

@@ -19,7 +19,7 @@
 
 #include "mail.pb-ht.h"
 
-static void mailer_send(Mail__Mailer_Service *service,
+static void mailer_send(Mail__Mailer_Service *,
                         const Mail__Letter *in,
                         Mail__Sent_Closure reply,
                         void *call)
@@ -27,7 +27,6 @@ static void mailer_send(Mail__Mailer_Service *service,
     const ht_job_info *job = ht_job_current(ht_current());
     Mail__Sent out = MAIL__SENT__INIT;
 
-    (void)service;
     out.to = in->to;
     out.attempt = job != NULL ? job->attempt : 0;
     out.process = (uint32_t)getpid();

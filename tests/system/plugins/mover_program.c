@@ -37,11 +37,10 @@ static void *supply(void *node)
     return NULL;
 }
 
-static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+static ht_err start(ht_node *node, const ht_config_file *, void **ret_part)
 {
     ht_err err = ht_plugin_main.start(node, words);
 
-    (void)file;
     if (err != HT_OK) {
         return err;
     }
@@ -52,15 +51,13 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     return HT_OK;
 }
 
-static void reload(void *part, const ht_config_file *file)
+static void reload(void *, const ht_config_file *)
 {
-    (void)part, (void)file;
     is_open = true;
 }
 
-static void stop(void *part)
+static void stop(void *)
 {
-    (void)part;
     is_closed = true;
     (void)pthread_join(supplier, NULL);
 }

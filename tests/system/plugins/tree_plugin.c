@@ -17,17 +17,13 @@ enum { SESSIONS = 3000, CHAIN = 30 };
 
 static ht_ref first_session;
 
-static ht_err ignore(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err ignore(ht_actor *, const ht_msg *, ht_call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
     return HT_OK;
 }
 
-static void show(ht_actor *self, FILE *out)
+static void show(ht_actor *, FILE *out)
 {
-    (void)self;
     (void)fputs("secret", out);
 }
 
@@ -40,14 +36,13 @@ static ht_err start_session(ht_actor *self, void *arg)
     return ht_set_label(self, *number < SESSIONS ? label : ODD);
 }
 
-static ht_err start_sessions(ht_actor *self, void *arg)
+static ht_err start_sessions(ht_actor *self, void *)
 {
     static const ht_behavior session = {
         .init = start_session, .handle = ignore, .show = show};
     static unsigned numbers[SESSIONS];
     ht_err err = HT_OK;
 
-    (void)arg;
     for (unsigned i = 0; err == HT_OK && i < SESSIONS; i++) {
         const ht_actor_spec spec = {
             .behavior = &session, .arg = &numbers[i], .link = true};
@@ -59,41 +54,38 @@ static ht_err start_sessions(ht_actor *self, void *arg)
     return err;
 }
 
-static ht_err start_till(ht_actor *self, void *arg)
+static ht_err start_till(ht_actor *self, void *)
 {
     ht_monitor_id monitor;
     ht_err err = ht_monitor(self, first_session, &monitor);
 
-    (void)arg;
     return err == HT_OK
                ? ht_group_join(ht_actor_node(self), NULL, ODD, ht_self(self))
                : err;
 }
 
-static ht_err watch(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err watch(ht_actor *self, const ht_msg *, ht_call call)
 {
     ht_ref calculator = ht_find(ht_actor_node(self), "calculator");
     ht_monitor_id monitor;
     ht_err err = ht_monitor(self, calculator, &monitor);
 
-    (void)msg;
     return err == HT_OK ? ht_reply_ok(self, call, NULL, 0) : err;
 }
 
 static ht_err start_chain(ht_actor *self, void *arg);
 static const ht_behavior chain = {.init = start_chain, .handle = ignore};
 
-static ht_err start_chain(ht_actor *self, void *arg)
+static ht_err start_chain(ht_actor *self, void *)
 {
     static unsigned length;
     const ht_actor_spec spec = {.behavior = &chain, .link = true};
 
-    (void)arg;
     return ++length < CHAIN ? ht_spawn(ht_actor_node(self), &spec, NULL)
                             : ht_set_label(self, "end of the chain");
 }
 
-static ht_err start(ht_node *node, const char *args)
+static ht_err start(ht_node *node, const char *)
 {
     static const ht_behavior till = {.init = start_till, .handle = watch};
     static const ht_behavior sessions = {.init = start_sessions,
@@ -108,7 +100,6 @@ static ht_err start(ht_node *node, const char *args)
     ht_ref ref;
     ht_err err = ht_supervisor_start(node, &shop, &ref);
 
-    (void)args;
     return err == HT_OK ? ht_spawn(node, &top, &ref) : err;
 }
 

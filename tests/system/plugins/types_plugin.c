@@ -23,13 +23,12 @@ static ProtobufCServiceDescriptor descriptor = {
 static const ProtobufCService service = {.descriptor = &descriptor};
 
 /* The answer is an empty message, which has only its length. */
-static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static ht_err handle(ht_actor *self, const ht_msg *, ht_call call)
 {
-    (void)msg;
     return ht_reply_ok(self, call, "", 1);
 }
 
-static ht_err expect_all(ht_actor *self, void *arg)
+static ht_err expect_all(ht_actor *self, void *)
 {
     static ProtobufCFieldDescriptor fields[TYPES_MAX];
     static ProtobufCMessageDescriptor all = {
@@ -38,7 +37,6 @@ static ht_err expect_all(ht_actor *self, void *arg)
         .sizeof_message = sizeof(ProtobufCMessage),
         .fields = fields};
 
-    (void)arg;
     all.n_fields = descriptor.n_methods;
     for (unsigned i = 0; i < all.n_fields; i++) {
         fields[i] = (ProtobufCFieldDescriptor){.name = names[i],

@@ -32,7 +32,7 @@
             real_ = dlsym(RTLD_NEXT, #name);                                   \
             is_known_ = true;                                                  \
         }                                                                      \
-        (__typeof__(&name))real_;                                              \
+        (typeof(&name))real_;                                                  \
     })
 
 enum thread_state {
@@ -71,7 +71,7 @@ struct shuffle {
 
 extern struct shuffle shuffle;
 /* This is NULL in a thread that the scheduler does not control. */
-extern _Thread_local struct thread *me;
+extern thread_local struct thread *me;
 
 /* ---- order.c ------------------------------------------------------------ */
 

@@ -22,7 +22,7 @@
 #define KERNEL_PAUSES 50
 
 struct shuffle shuffle = {.now_ns = 1000 * SECOND};
-_Thread_local struct thread *me;
+thread_local struct thread *me;
 
 /* The seed chooses these, so that some runs are calm and others are erratic. */
 static struct {
@@ -100,7 +100,7 @@ static void fire_timers(void)
 static bool has_ready_descriptor(const struct thread *t)
 {
     return shuffle.must_poll && t->fds_count != 0 &&
-           REAL(syscall)(SYS_ppoll, t->fds, t->fds_count, &(struct timespec){0},
+           REAL(syscall)(SYS_ppoll, t->fds, t->fds_count, &(struct timespec){},
                          NULL, 0) != 0;
 }
 

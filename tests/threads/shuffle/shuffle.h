@@ -9,7 +9,6 @@
 #ifndef TESTS_THREADS_SHUFFLE_SHUFFLE_H
 #define TESTS_THREADS_SHUFFLE_SHUFFLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Marks a function that takes the place of a library's. */

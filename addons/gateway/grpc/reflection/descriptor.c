@@ -70,7 +70,7 @@ static const char *short_name(const struct gw_symbol *symbol)
 static void
 put_type_name(struct hti_bytes *out, uint32_t number, const char *name)
 {
-    struct hti_bytes text = {0};
+    struct hti_bytes text = {};
 
     hti_bytes_put(&text, ".", 1);
     hti_bytes_put(&text, name, strlen(name));
@@ -80,7 +80,7 @@ put_type_name(struct hti_bytes *out, uint32_t number, const char *name)
 static void
 put_option(struct hti_bytes *out, uint32_t number, uint32_t option, bool value)
 {
-    struct hti_bytes options = {0};
+    struct hti_bytes options = {};
 
     gw_pb_put_number(&options, option, value);
     gw_pb_put_message(out, number, &options);
@@ -109,7 +109,7 @@ static const char *camel_case(const char *name, char text[GW_NAME_MAX + 1])
 static void put_value(struct hti_bytes *out,
                       const Hardtack__Admin__EnumValue *value)
 {
-    struct hti_bytes inner = {0};
+    struct hti_bytes inner = {};
 
     gw_pb_put_text(&inner, NAME, value->name);
     gw_pb_put_number(&inner, VALUE_NUMBER, value->number);
@@ -119,7 +119,7 @@ static void put_value(struct hti_bytes *out,
 static struct hti_bytes enum_of(const struct gw_symbol *symbol)
 {
     const Hardtack__Admin__EnumType *type = symbol->enumeration;
-    struct hti_bytes out = {0};
+    struct hti_bytes out = {};
     bool has_alias = false;
 
     gw_pb_put_text(&out, NAME, short_name(symbol));
@@ -156,7 +156,7 @@ static void put_field(struct hti_bytes *out,
 {
     bool can_pack = field->repeated && field->type != TYPE(STRING) &&
                     field->type != TYPE(BYTES) && field->type != TYPE(MESSAGE);
-    struct hti_bytes inner = {0};
+    struct hti_bytes inner = {};
     char text[GW_NAME_MAX + 1];
 
     gw_pb_put_text(&inner, NAME, field->name);
@@ -203,7 +203,7 @@ static void put_oneof(struct hti_bytes *out,
                       int index)
 {
     const Hardtack__Admin__MessageType *type = symbol->message;
-    struct hti_bytes inner = {0};
+    struct hti_bytes inner = {};
     char name[32] = "kind";
 
     if (strcmp(symbol->name, "google.protobuf.Value") != 0) {
@@ -241,7 +241,7 @@ static struct hti_bytes message_of(const struct gw_symbol *symbol)
 {
     const Hardtack__Admin__MessageType *type = symbol->message;
     const struct gw_symbol *nested;
-    struct hti_bytes out = {0};
+    struct hti_bytes out = {};
     int oneofs = 0;
 
     gw_pb_put_text(&out, NAME, short_name(symbol));
@@ -269,14 +269,14 @@ static struct hti_bytes message_of(const struct gw_symbol *symbol)
 
 static struct hti_bytes service_of(const struct gw_symbol *symbol)
 {
-    struct hti_bytes out = {0};
+    struct hti_bytes out = {};
 
     gw_pb_put_text(&out, NAME, short_name(symbol));
     for (size_t i = 0; i < symbol->methods_count; i++) {
         const Hardtack__Admin__Method *method = symbol->methods[i];
         const struct gw_rpc_handler *own =
             gw_own_handler(symbol->name, method->name);
-        struct hti_bytes inner = {0};
+        struct hti_bytes inner = {};
 
         gw_pb_put_text(&inner, NAME, method->name);
         put_type_name(&inner, METHOD_INPUT, method->input);
@@ -295,7 +295,7 @@ static struct hti_bytes service_of(const struct gw_symbol *symbol)
 static struct hti_bytes file_of(const struct gw_proto_file *file)
 {
     const struct gw_symbol *symbol;
-    struct hti_bytes out = {0}, inner;
+    struct hti_bytes out = {}, inner;
 
     gw_pb_put_text(&out, NAME, file->name);
     if (file->package[0] != '\0') {

@@ -50,7 +50,7 @@ static void reset_reflection(struct reflection *r)
 {
     gw_schema_free(r->schema);
     gw_reach_free(r->reach);
-    *r = (struct reflection){0};
+    *r = (struct reflection){};
 }
 
 /* ---- the schema ---------------------------------------------------------- */
@@ -124,7 +124,7 @@ static ht_err prepare(struct gw_rpc *rpc, struct reflection *r)
 static void
 put_error(struct hti_bytes *out, enum gw_grpc_status status, const char *text)
 {
-    struct hti_bytes error = {0};
+    struct hti_bytes error = {};
 
     gw_pb_put_number(&error, 1, status);
     gw_pb_put_text(&error, 2, text);
@@ -135,7 +135,7 @@ static void put_file(struct hti_bytes *out,
                      const struct gw_schema *schema,
                      struct gw_proto_file *file)
 {
-    struct hti_bytes files = {0};
+    struct hti_bytes files = {};
 
     if (file == NULL) {
         put_error(out, GW_GRPC_NOT_FOUND,
@@ -148,11 +148,11 @@ static void put_file(struct hti_bytes *out,
 
 static void put_services(struct hti_bytes *out, const struct gw_schema *schema)
 {
-    struct hti_bytes list = {0};
+    struct hti_bytes list = {};
 
     for (const struct gw_symbol *s = schema->symbols; s != NULL;
          s = s->hh.next) {
-        struct hti_bytes service = {0};
+        struct hti_bytes service = {};
 
         if (s->methods_count > 0) {
             gw_pb_put_text(&service, 1, s->name);
@@ -168,7 +168,7 @@ static void put_extensions(struct hti_bytes *out,
                            const struct gw_schema *schema,
                            ht_bytes type)
 {
-    struct hti_bytes list = {0};
+    struct hti_bytes list = {};
 
     if (gw_schema_symbol(schema, type) == NULL) {
         put_file(out, schema, NULL);
@@ -181,7 +181,7 @@ static void put_extensions(struct hti_bytes *out,
 static void
 answer(struct gw_rpc *rpc, const struct gw_schema *schema, ht_bytes request)
 {
-    struct hti_bytes out = {0};
+    struct hti_bytes out = {};
     ht_bytes host, name;
     uint32_t kind;
 
@@ -226,9 +226,8 @@ static void on_message(struct gw_rpc *rpc, ht_bytes request)
     }
 }
 
-static void attend(struct gw_rpc *rpc, uint64_t now_ms)
+static void attend(struct gw_rpc *rpc, uint64_t)
 {
-    (void)now_ms;
     gw_rpc_read(rpc);
     /* End the call when the connection drains.  Tools keep it open for as long
      * as they run, which would hold up the drain. */
@@ -237,9 +236,8 @@ static void attend(struct gw_rpc *rpc, uint64_t now_ms)
     }
 }
 
-static void stop(struct gw_rpc *rpc, ht_err err)
+static void stop(struct gw_rpc *rpc, ht_err)
 {
-    (void)err;
     reset_reflection(rpc->state);
     free(rpc->state);
 }

@@ -92,7 +92,7 @@ struct tally {
 static struct tally count_voters(const struct hts_kv_view *view,
                                  const Report *of)
 {
-    struct tally tally = {0};
+    struct tally tally = {};
 
     for (size_t i = 0; i < of->n_seats; i++) {
         const Seat *seat = of->seats[i];

@@ -168,7 +168,7 @@ void hts_kv_probation_update(struct hts_kv_probation *probation,
 
     if (is_restored ||
         (probation->group != 0 && probation->group != self->group)) {
-        *probation = (struct hts_kv_probation){0};
+        *probation = (struct hts_kv_probation){};
     }
     probation->group = self->group;
     if (plan->step == HTI_KV_CREATE) {

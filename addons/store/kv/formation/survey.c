@@ -95,13 +95,12 @@ bool hts_kv_survey_trusts(const struct hts_kv_survey *survey, const char *node)
 
 /* Handles a node's reply, and moves on to the next way of asking if the report
  * is still incomplete. */
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *, const ht_reply *reply, void *arg)
 {
     struct hts_kv_question *question = arg;
     bool lacks = reply->err == HT_ENOPROC || reply->err == HT_ENOVARIANT;
     bool good = reply->err == HT_OK && read_answer(question, reply);
 
-    (void)self;
     if (question->way == BY_REPORT && reply->err == HT_ENOVARIANT) {
         ask(question, BY_STATUS);
     } else if (question->way != BY_FRONT &&

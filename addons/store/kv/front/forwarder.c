@@ -58,9 +58,8 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void on_terminate(ht_actor *self, const ht_exit *why)
+static void on_terminate(ht_actor *self, const ht_exit *)
 {
-    (void)why;
     free(ht_state(self));
 }
 

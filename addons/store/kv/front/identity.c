@@ -39,9 +39,8 @@ void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call)
     (void)ht_args_reply(front->self, call, &reply);
 }
 
-static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+static void ignore(ht_actor *, const ht_reply *, void *)
 {
-    (void)self, (void)reply, (void)arg;
 }
 
 void hts_kv_tell_withdrawn(ht_actor *self,

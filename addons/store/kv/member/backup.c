@@ -40,7 +40,7 @@ void hts_kv_backup_end(struct hts_kv_member *member)
     if (member->backup.cursor != NULL) {
         hts_kv_snapshot_close(member->kv, member->backup.cursor);
         (void)ht_timer_cancel(member->self, member->backup.timer);
-        member->backup = (struct hts_kv_backup){0};
+        member->backup = (struct hts_kv_backup){};
     }
 }
 

@@ -13,13 +13,10 @@
 
 #define COMMAND(field) HARDTACK__KVLOG__COMMAND__OP_##field
 
-static void on_ticked(void *arg, ht_err err, ht_bytes result, uint64_t index)
+static void on_ticked(void *arg, ht_err, ht_bytes, uint64_t)
 {
     struct hts_kv_member *member = arg;
 
-    (void)err;
-    (void)result;
-    (void)index;
     member->ticking = false;
     hts_kv_member_schedule_tick(member);
 }

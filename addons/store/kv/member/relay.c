@@ -36,9 +36,8 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     }
 }
 
-static void on_cancel(ht_actor *self, ht_call call, ht_err state, void *id)
+static void on_cancel(ht_actor *self, ht_call, ht_err state, void *id)
 {
-    (void)call;
     if (state == HT_ECANCELLED) {
         (void)ht_call_cancel(self, (ht_call_id){(uintptr_t)id});
     }

@@ -113,7 +113,7 @@ bool hts_kv_room_book(struct hts_kv_room *room,
                       const Command *command,
                       struct hts_kv_booking *ret_booking)
 {
-    struct hts_kv_booking booking = {0};
+    struct hts_kv_booking booking = {};
     bool accepted = command->op_case == HARDTACK__KVLOG__COMMAND__OP_GRANT
                         ? book_lease(room, kv, command->grant, &booking)
                         : book_bytes(room, kv, command, &booking);
@@ -129,7 +129,7 @@ bool hts_kv_room_book(struct hts_kv_room *room,
         }
         return false;
     }
-    *ret_booking = accepted ? booking : (struct hts_kv_booking){0};
+    *ret_booking = accepted ? booking : (struct hts_kv_booking){};
     room->booked.bytes += ret_booking->bytes;
     room->booked.leases += ret_booking->leases;
     room->booked.trades += ret_booking->trades;

@@ -398,14 +398,13 @@ void hts_kv_watch(struct hts_kv_member *member,
 
 /* Removes the watcher of a long poll that has been cancelled.  We look it up by
  * its call, because the watcher may have ended since the call expired. */
-static void on_cancel(ht_actor *self, ht_call call, ht_err state, void *arg)
+static void on_cancel(ht_actor *, ht_call call, ht_err state, void *arg)
 {
     struct hts_kv_member *member = arg;
     struct hts_kv_watcher *watcher =
         hts_kv_watchers_lower_bound(&member->watchers, HTS_KV_BY_ID,
                                     &(struct hts_kv_watcher){.call = call});
 
-    (void)self;
     if (state == HT_ECANCELLED && watcher != NULL &&
         watcher->call.id == call.id) {
         free_watcher(member, watcher);
@@ -426,7 +425,7 @@ bool hts_kv_wait(struct hts_kv_member *member,
         .key = request->key,
     };
     struct hts_kv_watcher *watcher =
-        watcher_new(member, &filter, request->from_revision, (ht_ref){0});
+        watcher_new(member, &filter, request->from_revision, (ht_ref){});
 
     if (watcher != NULL) {
         watcher->call = call;

@@ -87,7 +87,7 @@ hts_kv_watchers_lower_bound(struct hts_kv_watchers *all,
 struct hts_kv_watcher *hts_kv_watchers_first(struct hts_kv_watchers *all)
 {
     return hts_kv_watchers_lower_bound(all, HTS_KV_BY_TIME,
-                                       &(struct hts_kv_watcher){0});
+                                       &(struct hts_kv_watcher){});
 }
 
 /* ---- the watchers of one actor ------------------------------------------- */
@@ -142,7 +142,7 @@ bool hts_kv_watchers_unblock(struct hts_kv_watchers *all, ht_ref ref)
 
 void hts_kv_watchers_init(struct hts_kv_watchers *all)
 {
-    *all = (struct hts_kv_watchers){0};
+    *all = (struct hts_kv_watchers){};
     TAILQ_INIT(&all->due);
 }
 

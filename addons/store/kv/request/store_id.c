@@ -22,10 +22,8 @@ static void *stack_alloc(void *arg, size_t size)
     return &room->store;
 }
 
-static void stack_free(void *arg, void *block)
+static void stack_free(void *, void *)
 {
-    (void)arg;
-    (void)block;
 }
 
 bool hts_kv_store_read(ht_bytes packed, StoreId *ret_store)

@@ -5,7 +5,6 @@
 #ifndef HTI_KV_REQUEST_SYSTEM_KEYS_H
 #define HTI_KV_REQUEST_SYSTEM_KEYS_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/data/bytes.h"

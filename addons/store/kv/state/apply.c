@@ -176,12 +176,11 @@ do_revoke(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
  * group made after the backup are lost.  We then make the revision jump ahead,
  * so that a client that saw those changes cannot mistake new changes for their
  * continuation. */
-static void do_found(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
+static void do_found(struct hts_kv_turn *turn, const void *arg, void *)
 {
     struct hts_kv *kv = turn->kv;
     const Found *found = arg;
 
-    (void)ret_reply;
     if (kv->group == found->group) {
         return; /* an earlier leader's Found has already been applied */
     }
@@ -197,11 +196,8 @@ static void do_found(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
 
 /* Does nothing.  A tick exists only to advance the time, which apply() has
  * already done, as it does for every command. */
-static void do_tick(struct hts_kv_turn *turn, const void *arg, void *ret_reply)
+static void do_tick(struct hts_kv_turn *, const void *, void *)
 {
-    (void)turn;
-    (void)arg;
-    (void)ret_reply;
 }
 
 /* ---- checks that depend on the state ------------------------------------- */

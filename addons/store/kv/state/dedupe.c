@@ -17,7 +17,7 @@ HTI_TREE(hts_kv_client_tree, hts_kv_client, link, compare)
 
 void hts_kv_dedupe_init(struct hts_kv_dedupe *dedupe)
 {
-    *dedupe = (struct hts_kv_dedupe){0};
+    *dedupe = (struct hts_kv_dedupe){};
     TAILQ_INIT(&dedupe->used);
     TAILQ_INIT(&dedupe->answered);
 }

@@ -79,7 +79,7 @@ static bool takes_lock(const SwapRequest *swap)
 static struct hts_kv_growth of_swap(const struct hts_kv *kv,
                                     const SwapRequest *swap)
 {
-    struct hts_kv_growth growth = {0};
+    struct hts_kv_growth growth = {};
 
     if (swap->data_case != HARDTACK__KV__SWAP_REQUEST__DATA_REMOVE) {
         growth = of_key(kv, swap->key,
@@ -235,6 +235,6 @@ struct hts_kv_growth hts_kv_growth_of(const struct hts_kv *kv,
     case COMMAND(TXN):
         return of_txn(kv, command->txn);
     default:
-        return (struct hts_kv_growth){0};
+        return (struct hts_kv_growth){};
     }
 }

@@ -14,13 +14,10 @@
 #define TTL_MS     10000u
 #define LISTED_MAX 1024u
 
-static void on_written(void *arg, ht_err err, ht_bytes result, uint64_t index)
+static void on_written(void *arg, ht_err, ht_bytes, uint64_t)
 {
     struct hts_table_addresses *addresses = arg;
 
-    (void)err;
-    (void)result;
-    (void)index;
     addresses->writing = false;
 }
 
@@ -32,7 +29,7 @@ static void write_key(struct hts_table_addresses *addresses,
 {
     Command command = HARDTACK__KVLOG__COMMAND__INIT;
     PutRequest put = HARDTACK__KV__PUT_REQUEST__INIT;
-    struct hti_bytes packed = {0};
+    struct hti_bytes packed = {};
 
     put.key = key;
     put.data_case = HARDTACK__KV__PUT_REQUEST__DATA_TEXT;

@@ -105,7 +105,7 @@ static void complete_all(struct hts_table_log *log,
                          ht_err err)
 {
     while (!STAILQ_EMPTY(list)) {
-        complete_first(log, list, err, (ht_bytes){0});
+        complete_first(log, list, err, (ht_bytes){});
     }
 }
 
@@ -113,7 +113,7 @@ static void end_call(struct hts_table_log *log)
 {
     log->call = NULL;
     hti_bytes_fini(&log->own);
-    log->own = (struct hti_bytes){0};
+    log->own = (struct hti_bytes){};
 }
 
 static bool is_in_flight(const struct hts_table_log *log, const char *method)
@@ -199,7 +199,7 @@ static void pack_entry(struct hts_table_log *log, struct hti_bytes *out)
     while ((wait = STAILQ_FIRST(&log->queued)) != NULL &&
            out->len < BATCH_BYTES) {
         if (wait->since != since || log->now_ms - wait->began_ms > QUEUED_MS) {
-            complete_first(log, &log->queued, HT_ECANCELLED, (ht_bytes){0});
+            complete_first(log, &log->queued, HT_ECANCELLED, (ht_bytes){});
             continue;
         }
         STAILQ_REMOVE_HEAD(&log->queued, link);
@@ -240,7 +240,7 @@ static enum hts_table_jump jump_of(const struct hts_table_log *log)
 const char *
 hts_table_log_next(struct hts_table_log *log, uint64_t random, ht_args *args)
 {
-    struct hti_bytes bytes = {0};
+    struct hti_bytes bytes = {};
 
     log->pausing = false;
     if (log->phase == HTI_KV_TABLE_LOADING) {
@@ -311,14 +311,13 @@ static ht_err load(struct hts_table_log *log, const struct row *row)
 {
     struct hts_kv_member *member = log->member;
     ht_err err =
-        hts_kv_machine.restore(member, HT_RAFT_RESTORE_BEGIN, (ht_bytes){0});
+        hts_kv_machine.restore(member, HT_RAFT_RESTORE_BEGIN, (ht_bytes){});
 
     if (err == HT_OK && row->bytes.len > 0) {
         err = hts_kv_machine.restore(member, HT_RAFT_RESTORE_DATA, row->bytes);
     }
     if (err == HT_OK) {
-        err =
-            hts_kv_machine.restore(member, HT_RAFT_RESTORE_END, (ht_bytes){0});
+        err = hts_kv_machine.restore(member, HT_RAFT_RESTORE_END, (ht_bytes){});
     }
     if (err == HT_OK && row->bytes.len == 0) {
         err = hts_table_found(member->kv, row->numbers[1], 0);
@@ -369,7 +368,7 @@ apply_commands(struct hts_table_log *log, const Entry *entry, bool own)
     for (size_t i = 0; err == HT_OK && i < entry->n_commands; i++) {
         const ht_bytes command = {entry->commands[i].data,
                                   entry->commands[i].len};
-        ht_bytes result = {0};
+        ht_bytes result = {};
 
         err = hts_kv_machine.apply(log->member, log->numbers.applied, 0,
                                    command, &result);
@@ -451,7 +450,7 @@ static void answer_reads(struct hts_table_log *log, uint64_t head)
     STAILQ_CONCAT(&log->reads_behind, &log->reads_asked);
     while ((wait = STAILQ_FIRST(&log->reads_behind)) != NULL &&
            wait->head <= log->numbers.applied) {
-        complete_first(log, &log->reads_behind, HT_OK, (ht_bytes){0});
+        complete_first(log, &log->reads_behind, HT_OK, (ht_bytes){});
     }
 }
 

@@ -150,12 +150,11 @@ static void schedule_call(struct hts_table *table)
     }
 }
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+static void on_reply(ht_actor *self, const ht_reply *reply, void *)
 {
     struct hts_table *table = enter(self);
     bool was_up = table->log.numbers.up;
 
-    (void)arg;
     if (reply->err == HT_OK) {
         hts_table_log_take(&table->log, (ht_bytes){reply->data, reply->len});
     } else {
@@ -254,12 +253,11 @@ static ht_err init(ht_actor *self, void *arg)
     return err;
 }
 
-static void terminate(ht_actor *self, const ht_exit *why)
+static void terminate(ht_actor *self, const ht_exit *)
 {
     struct hts_table *table = enter(self);
     struct hts_kv_member *member = table->log.member;
 
-    (void)why;
     hts_table_log_fail(&table->log, "the member has stopped");
     hts_kv_machine.on_stop(member);
     ht_metrics_remove(member->node, &table->log);

@@ -202,7 +202,7 @@ static void read_entries(const struct hts_wire *wire,
                              .len = wire->u.append.entries_len};
 
     for (uint32_t i = 0; i < wire->u.append.count; i++) {
-        struct hts_wire_entry entry = {0};
+        struct hts_wire_entry entry = {};
 
         (void)hts_wire_next_entry(&buf, &entry);
         entries[i] = (struct raft_entry){

@@ -26,7 +26,7 @@ static void hold(struct hts_core *core,
     held->id = id;
     held->node = strdup(node);
     held->buf = *buf;
-    *buf = (struct hti_bytes){0};
+    *buf = (struct hti_bytes){};
     core->held_count++;
     STAILQ_INSERT_TAIL(&core->held, held, link);
 }
@@ -64,7 +64,7 @@ void hts_core_send(struct hts_core *core,
                    const char *node,
                    struct hts_wire *wire)
 {
-    struct hti_bytes buf = {0};
+    struct hti_bytes buf = {};
 
     wire->group = core->meta.group;
     wire->from = core->meta.id;
@@ -87,7 +87,7 @@ static void send_some(struct hts_core *core,
                       uint64_t end)
 {
     const struct raft_append_entries *args = &message->append_entries;
-    struct hti_bytes entries = {0};
+    struct hti_bytes entries = {};
     struct hts_wire wire = {.kind = HTI_WIRE_APPEND, .term = args->term};
 
     for (uint64_t i = first; i < end; i++) {

@@ -11,7 +11,7 @@
 static ht_err
 apply_one(struct hts_core *core, uint64_t index, const struct hts_entry *entry)
 {
-    ht_bytes result = {0};
+    ht_bytes result = {};
     ht_err err = HT_OK;
 
     switch (entry->type) {

@@ -146,7 +146,7 @@ static ht_err apply_update(struct hts_core *core,
 static ht_err
 step_once(struct hts_core *core, struct raft_event *event, int *ret_rv)
 {
-    struct raft_update update = {0};
+    struct raft_update update = {};
     ht_err err;
     int rv;
 

@@ -66,7 +66,7 @@ static ht_err write_entries(const struct hts_disk *disk,
                             const struct hts_cache *log)
 {
     uint64_t time_ms = info->time_ms, end = log->first + log->count;
-    struct hti_bytes packed = {0};
+    struct hti_bytes packed = {};
     ht_err err = HT_OK;
 
     for (uint64_t i = info->index + 1; err == HT_OK && i < end; i++) {
@@ -217,7 +217,7 @@ ht_err hts_backup_head(const struct hts_disk *disk,
                        const char *name,
                        struct hts_snap_info *ret_info)
 {
-    struct hts_snap_reader reader = {0};
+    struct hts_snap_reader reader = {};
     ht_err err = hts_snap_open_backup(disk, name, ret_info, &reader);
 
     if (err == HT_OK) {
@@ -232,8 +232,8 @@ ht_err hts_backup_read(const struct hts_disk *disk,
                        void *arg,
                        struct hts_cache *log)
 {
-    struct hts_snap_reader reader = {0};
-    struct hts_snap_info info = {0};
+    struct hts_snap_reader reader = {};
+    struct hts_snap_info info = {};
     ht_err err = hts_snap_open_backup(disk, name, &info, &reader);
 
     if (err != HT_OK) {

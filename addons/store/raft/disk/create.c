@@ -67,12 +67,11 @@ struct move_state {
     int err;
 };
 
-static void move_data(const char *name, uint64_t size, void *arg)
+static void move_data(const char *name, uint64_t, void *arg)
 {
     struct move_state *move_state = arg;
     const struct hts_disk *disk = move_state->disk;
 
-    (void)size;
     if (move_state->err == 0 &&
         (strncmp(name, "log-", 4) == 0 || strncmp(name, "snap-", 5) == 0)) {
         move_state->err =
@@ -119,11 +118,10 @@ struct dir_scan {
     size_t count;
 };
 
-static void classify_file(const char *name, uint64_t size, void *arg)
+static void classify_file(const char *name, uint64_t, void *arg)
 {
     struct dir_scan *dir_scan = arg;
 
-    (void)size;
     if (strcmp(name, CREATING) == 0) {
         dir_scan->creating = true;
         return;
@@ -143,7 +141,7 @@ static void classify_file(const char *name, uint64_t size, void *arg)
 
 ht_err hts_store_exists(const struct hts_disk *disk)
 {
-    struct dir_scan dir_scan = {0};
+    struct dir_scan dir_scan = {};
     struct hts_meta meta;
     int err = disk->ops->list(disk->arg, classify_file, &dir_scan);
 
@@ -151,7 +149,7 @@ ht_err hts_store_exists(const struct hts_disk *disk)
         for (size_t i = 0; i < dir_scan.count && err == 0; i++) {
             err = disk->ops->unlink(disk->arg, dir_scan.names[i]);
         }
-        dir_scan = (struct dir_scan){0};
+        dir_scan = (struct dir_scan){};
         err = err == 0 ? disk->ops->list(disk->arg, classify_file, &dir_scan)
                        : err;
     }

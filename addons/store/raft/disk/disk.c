@@ -32,11 +32,10 @@ struct directory {
     atomic_uint users;
 };
 
-static _Thread_local int
-    last_errno; /* the last errno given to hts_disk_err() */
+static thread_local int last_errno; /* the last errno given to hts_disk_err() */
 /* The error that error_message describes, or HT_OK if there is none. */
-static _Thread_local ht_err message_err;
-static _Thread_local char *error_message;
+static thread_local ht_err message_err;
+static thread_local char *error_message;
 
 static ht_err errno_to_err(int negative_errno)
 {
@@ -116,7 +115,7 @@ void hts_disk_name(char name[32], const char *prefix, uint64_t number)
 
 /* Adds a file's number to the series, if its name has exactly the form that
  * hts_disk_name() produces.  This is a callback for list(). */
-static void collect_number(const char *name, uint64_t size, void *arg)
+static void collect_number(const char *name, uint64_t, void *arg)
 {
     struct series *series = arg;
     size_t prefix_len = strlen(series->prefix);
@@ -124,7 +123,6 @@ static void collect_number(const char *name, uint64_t size, void *arg)
     uint64_t *numbers;
     char again[32];
 
-    (void)size;
     if (strncmp(name, series->prefix, prefix_len) != 0) {
         return;
     }
@@ -187,17 +185,15 @@ static int disk_open(void *arg, const char *name, int how)
     return fd >= 0 ? fd : -errno;
 }
 
-static void disk_close(void *arg, int fd)
+static void disk_close(void *, int fd)
 {
-    (void)arg;
     (void)close(fd);
 }
 
-static ssize_t disk_pread(void *arg, int fd, void *buf, size_t len, uint64_t at)
+static ssize_t disk_pread(void *, int fd, void *buf, size_t len, uint64_t at)
 {
     size_t got = 0;
 
-    (void)arg;
     while (got < len) {
         ssize_t n =
             pread(fd, (uint8_t *)buf + got, len - got, (off_t)(at + got));
@@ -213,12 +209,10 @@ static ssize_t disk_pread(void *arg, int fd, void *buf, size_t len, uint64_t at)
     return (ssize_t)got;
 }
 
-static int
-disk_pwrite(void *arg, int fd, const void *buf, size_t len, uint64_t at)
+static int disk_pwrite(void *, int fd, const void *buf, size_t len, uint64_t at)
 {
     size_t put = 0;
 
-    (void)arg;
     while (put < len) {
         ssize_t n = pwrite(fd, (const uint8_t *)buf + put, len - put,
                            (off_t)(at + put));
@@ -231,9 +225,8 @@ disk_pwrite(void *arg, int fd, const void *buf, size_t len, uint64_t at)
     return 0;
 }
 
-static int disk_sync(void *arg, int fd)
+static int disk_sync(void *, int fd)
 {
-    (void)arg;
     return fdatasync(fd) == 0 ? 0 : -errno;
 }
 
@@ -480,7 +473,7 @@ void hts_disk_close(struct hts_disk *disk)
 {
     struct directory *dir = disk->arg;
 
-    *disk = (struct hts_disk){0};
+    *disk = (struct hts_disk){};
     if (dir == NULL || atomic_fetch_sub(&dir->users, 1) > 1) {
         return;
     }

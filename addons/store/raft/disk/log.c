@@ -149,7 +149,7 @@ ht_err hts_log_prepare(struct hts_log *log)
 
 static ht_err write_head(struct hts_log *log, uint64_t number)
 {
-    uint8_t head[HTI_LOG_FILE_OVERHEAD] = {0};
+    uint8_t head[HTI_LOG_FILE_OVERHEAD] = {};
 
     hti_put_le(head, HTI_LOG_MAGIC, 8);
     hti_put_le(head + 8, HTI_LOG_VERSION, 4);

@@ -91,7 +91,7 @@ static int read_note(const struct hts_disk *disk,
                      uint64_t at,
                      uint64_t ret_values[2])
 {
-    uint8_t note[NOTE_BYTES] = {0};
+    uint8_t note[NOTE_BYTES] = {};
     ssize_t got = disk->ops->pread(disk->arg, fd, note, sizeof(note), at);
     bool good = hti_get_le(note, 4) == hts_crc(note + 4, NOTE_BYTES - 4);
 
@@ -229,7 +229,7 @@ ht_err hts_meta_write_newest(const struct hts_disk *disk,
 ht_err hts_meta_read_newest(const struct hts_disk *disk,
                             struct hts_newest_log *ret_newest)
 {
-    uint64_t values[2] = {0};
+    uint64_t values[2] = {};
     int fd = disk->ops->open(disk->arg, FILE_NAME, HTI_DISK_READ);
     int err = fd < 0 ? fd : read_note(disk, fd, NEWEST_NOTE, values);
 

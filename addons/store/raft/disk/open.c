@@ -154,8 +154,8 @@ ht_err hts_store_open(const struct hts_disk *disk,
                       struct hts_store **ret_store)
 {
     struct hts_store *store = calloc(1, sizeof(*store));
-    struct hts_boot boot = {0};
-    struct hts_log_found found = {0};
+    struct hts_boot boot = {};
+    struct hts_log_found found = {};
     uint64_t fsyncs = 0;
     ht_err err;
 
@@ -192,7 +192,7 @@ ht_err hts_store_open(const struct hts_disk *disk,
         return err;
     }
     if (has_caught_up(&boot)) {
-        boot.meta.loss = (struct hts_loss){0};
+        boot.meta.loss = (struct hts_loss){};
     }
     boot.torn_bytes = found.torn_bytes;
     *ret_boot = boot;
@@ -232,7 +232,7 @@ ht_err hts_store_rescue(const struct hts_disk *disk,
         err = note_damage(check_boot(boot), damage);
     }
     if (has_caught_up(boot)) {
-        boot->meta.loss = (struct hts_loss){0};
+        boot->meta.loss = (struct hts_loss){};
     }
     return err;
 }

@@ -67,7 +67,7 @@ ht_err hts_conf_decode(const uint8_t *data,
 
 struct hts_entry *hts_conf_entry(const struct raft_configuration *conf)
 {
-    struct raft_buffer buf = {0};
+    struct raft_buffer buf = {};
     struct hts_entry *entry = NULL;
 
     if (raft_configuration_encode(conf, &buf) == 0) {

@@ -17,8 +17,8 @@
  * can lose acknowledged writes.  Later upstream commits change the memory
  * ownership rules for events without changing the version number, so only
  * scripts/setup-raft can tell them apart from the release. */
-_Static_assert(RAFT_VERSION_NUMBER == 2201,
-               "libraft 0.22.1 is needed: run scripts/setup");
+static_assert(RAFT_VERSION_NUMBER == 2201,
+              "libraft 0.22.1 is needed: run scripts/setup");
 
 /* Returns whether the bytes encode a complete configuration: 1 to
  * HT_RAFT_MEMBERS_MAX members with distinct ids and names, including at least

@@ -111,5 +111,5 @@ void hts_cache_fini(struct hts_cache *cache)
 {
     hts_cache_reset(cache, 0);
     free(cache->ring);
-    *cache = (struct hts_cache){0};
+    *cache = (struct hts_cache){};
 }

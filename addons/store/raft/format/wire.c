@@ -46,7 +46,7 @@ void hts_wire_put_entry(struct hti_bytes *buf, const struct hts_entry *entry)
 bool hts_wire_next_entry(struct hti_cursor *buf,
                          struct hts_wire_entry *ret_entry)
 {
-    struct hts_wire_entry entry = {0};
+    struct hts_wire_entry entry = {};
     uint32_t len;
 
     entry.term = hti_get_u64(buf);
@@ -306,7 +306,7 @@ static bool decode_body(struct hti_cursor *buf, struct hts_wire *wire)
 ht_err hts_wire_decode(ht_bytes bytes, struct hts_wire *ret_wire)
 {
     struct hti_cursor buf = {.data = bytes.data, .len = bytes.len};
-    struct hts_wire wire = {0};
+    struct hts_wire wire = {};
     uint8_t version = hti_get_u8(&buf);
     uint8_t kind = hti_get_u8(&buf);
 
