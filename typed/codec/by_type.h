@@ -60,6 +60,6 @@
     case PROTOBUF_C_TYPE_MESSAGE:                                              \
         return step(PROTOBUF_C_TYPE_MESSAGE, __VA_ARGS__);                     \
     }                                                                          \
-    unreachable()
+    __builtin_unreachable()
 
 #endif /* HTI_TYPED_CODEC_BY_TYPE_H */
