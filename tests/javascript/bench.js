@@ -133,7 +133,16 @@ export class Bench extends Scene {
       }
     }
     const ht = open([gateways].flat().map((gateway) => gateway.ws), { WebSocket: Recorded, timeout: PATIENT_MS, ping: PATIENT_MS, ...options });
-    ht.onstatus = (status) => statuses.push(status);
+    // The cases expect the client to begin at its first gateway.  They share one event loop, so another case can delay the
+    // handshake until the client would move on.  It therefore has only that gateway until it is online.
+    let later = ht.urls.length > 1 && ht.urls;
+    if (later) ht.urls = later[0];
+    ht.onstatus = (status) => {
+      statuses.push(status);
+      if (!later || status.state !== "online") return;
+      ht.urls = later;
+      later = false;
+    };
     this.also(() => ht.close());
     return Object.assign(ht, { sent, got, statuses, tries: (method) => sent.filter((message) => message.method === method) });
   }
