@@ -46,10 +46,16 @@ compiles_as "" CFLAGS="-O2 -fno-stack-protector -fno-stack-clash-protection -U_F
 
 # On arm64, a shadow stack would make stack.c use the C library's slow switch, which musl lacks.
 arm64="clang-22 --target=aarch64-linux-gnu"
-for flags in -O2 "-O2 -mbranch-protection=standard"; do
-    options=$(make -n -C "$root" BUILD="$work" PB_ALL= CC="$arm64" CFLAGS="$flags" "$work/base/os/stack.o" |
+switch_has() {
+    options=$(make -n -C "$root" BUILD="$work" PB_ALL= CC="$arm64" CFLAGS="$2" "$work/base/os/stack.o" |
         grep -e '-c base/os/stack.c' | grep -o -e '-mbranch-protection=[^ ]*')
     # shellcheck disable=SC2086
     features=$($arm64 $options -dM -E -xc /dev/null | sed -n 's/.*FEATURE_\(BTI\|GCS\|PAC\)_DEFAULT.*/\1/p' | xargs)
-    [ "$features" = "BTI PAC" ] || fail "the switch of stacks has '$features' on arm64, with $flags"
-done
+    [ "$features" = "$1" ] || fail "the switch of stacks has '$features' on arm64, with $2"
+}
+switch_has "BTI PAC" -O2
+switch_has "BTI PAC" -mbranch-protection=standard
+switch_has "BTI PAC" -mbranch-protection=pac-ret+bti+gcs
+switch_has "BTI PAC" "-mbranch-protection=none -mbranch-protection=standard"
+switch_has BTI -mbranch-protection=bti
+switch_has "" -mbranch-protection=none
