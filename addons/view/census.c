@@ -223,6 +223,7 @@ static void count_one(struct htv_census *c, struct htv_queue *queue)
     }
     ht_args_fini(&args);
     if (why == NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the call owns `count` */
         c->calls++;
         return;
     }

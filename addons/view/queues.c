@@ -164,6 +164,7 @@ void htv_queues_prune(struct htv_queues *queues, uint64_t pass)
             free(queue);
         }
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): no freed queue is in it */
     HASH_SORT(queues->all, by_name);
 }
 

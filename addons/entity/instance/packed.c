@@ -48,6 +48,7 @@ bool hte_instance_set_state(ht_actor *self,
         protobuf_c_message_free_unpacked(state, NULL);
     }
     /* This gives the new state's empty strings their own blocks. */
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): protobuf-c has freed it */
     hte_check_pointers(self, instance, (struct hte_lent){});
     instance->is_checked = false;
     instance->skips_text_check = !hte_has_valid_text(type, hte_bytes(packed));

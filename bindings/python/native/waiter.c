@@ -36,9 +36,10 @@ PyObject *htpy_waiter(PyObject *, PyObject *args)
         return NULL;
     }
     waiter = malloc(sizeof(*waiter));
-    capsule = waiter != NULL
-                  ? PyCapsule_New(waiter, WAITER_CAPSULE, waiter_free)
-                  : PyErr_NoMemory();
+    if (waiter == NULL) {
+        return PyErr_NoMemory();
+    }
+    capsule = PyCapsule_New(waiter, WAITER_CAPSULE, waiter_free);
     if (capsule == NULL) {
         free(waiter);
         return NULL;
